@@ -27,7 +27,7 @@
           # nixpkgs moves at its own pace; the wheel's pins are checked by the project's own lock file.
           pythonRelaxDeps = true;
           postInstall = "python -m tools.release.manual $out/share";  # man pages and shell completion
-          pythonImportsCheck = [ "sloth" "sloth.registry" "sloth.cli.main" "sloth.kube" "sloth.web.serve" ];
+          pythonImportsCheck = [ "sloth" "sloth.registry" "sloth.cli.main" "sloth.kube" "sloth.web.startup" ];
           meta.mainProgram = "sloth";  # for `nix run`
         };
       });

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Iterator
 from functools import cache
 
-from sloth.model import flags, limits
+from sloth.model import flags, timeout_factor
 from sloth.model.commands import GROUPS
 from sloth.model.options import SPEC_NAMES, Options
 
@@ -31,7 +31,7 @@ _NODE_COMMAND = re.compile(rf"(/|({_PROGRAMS})( |\Z))")
 
 def add_selection_options(hint: str, options: Options) -> str:
     """Add the options that select the spec, cluster and state to a sloth command; keep other hints."""
-    if hint.startswith(f"sloth up {limits.OPTION} ") and _is_repeatable(options.command):
+    if hint.startswith(f"sloth up {timeout_factor.OPTION} ") and _is_repeatable(options.command):
         return _set_timeout_factor(options.command, hint.rpartition(" ")[2])
     found = _VERB.match(hint)
     if not found:
@@ -81,14 +81,14 @@ def _is_repeatable(command: tuple[str, ...]) -> bool:
         return bool(command)
     if any(word.startswith(("--replace", "--remove-first")) for word in command):  # a saved plan takes neither
         return True
-    words, rest = _drop_option(command[1:], *_WITH_VALUE, limits.OPTION, *flags.NODE, *flags.OUTPUT_FORMAT)
+    words, rest = _drop_option(command[1:], *_WITH_VALUE, timeout_factor.OPTION, *flags.NODE, *flags.OUTPUT_FORMAT)
     return flags.ALLOW_DATA_LOSS in words and all(word.startswith("-") for word in (*words, *rest))
 
 
 def _set_timeout_factor(command: tuple[str, ...], factor: str) -> str:
     """Return the command line with its timeout factor set to `factor`."""
-    words, rest = _drop_option(command, limits.OPTION)
-    return shlex.join(["sloth", *words, limits.OPTION, factor, *rest])
+    words, rest = _drop_option(command, timeout_factor.OPTION)
+    return shlex.join(["sloth", *words, timeout_factor.OPTION, factor, *rest])
 
 
 def _drop_option(command: tuple[str, ...], *names: str) -> tuple[list[str], tuple[str, ...]]:
@@ -138,7 +138,7 @@ def _list_missing_options(options: Options, hint: str) -> Iterator[str]:
         *(() if _NAMED.search(own) or own.startswith(_OF_ALL_CLUSTERS) else selection),
         ("--state-dir", str(options.state_dir or ""), "SLOTH_DATA_DIR"),
         ("--state", options.state, "SLOTH_STATE"),
-        (limits.OPTION, options.timeout_factor, limits.VARIABLE),
+        (timeout_factor.OPTION, options.timeout_factor, timeout_factor.VARIABLE),
     ):
         if value and value != os.environ.get(variable) and f" {name} " not in own:
             yield from (name, shlex.quote(value))

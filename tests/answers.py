@@ -2,7 +2,7 @@
 
 import re
 
-from sloth.runtime.prompts import TerminalUser
+from sloth.runtime.terminal_user import TerminalUser
 
 
 def answer_questions(patch, agree=lambda _question: True):

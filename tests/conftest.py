@@ -17,7 +17,7 @@ from hypothesis.internal.conjecture import providers as hypothesis_providers
 
 from sloth.cluster.change import public_route
 from sloth.errors import ConnectError
-from sloth.model import own_secrets, secret
+from sloth.model import secret, secret_variables
 from sloth.runtime import price_list
 from sloth.ssh.session import SshTransport
 from tests.goyaml import GoYaml
@@ -115,10 +115,10 @@ def secrets_of_a_test_are_not_masked_in_the_next() -> Iterator[None]:
 @pytest.fixture(autouse=True)
 def passphrases_of_a_test_are_not_withheld_for_the_next() -> Iterator[None]:
     """A test that runs the command line's entry in this process moves them out of the environment, past `monkeypatch`."""
-    before = {name: os.environ[name] for name in own_secrets.VARIABLES if name in os.environ}
+    before = {name: os.environ[name] for name in secret_variables.VARIABLES if name in os.environ}
     yield
-    os.environ.update({name: value for name, value in before.items() if name in own_secrets._withheld})
-    own_secrets._withheld.clear()
+    os.environ.update({name: value for name, value in before.items() if name in secret_variables._withheld})
+    secret_variables._withheld.clear()
 
 
 WITHOUT_HOSTS = tuple(

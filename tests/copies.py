@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from sloth.model.copies import COPY_OF
+from sloth.model.replicated_volumes import COPY_OF
 
 DATABASES = "postgresql.cnpg.io/v1/Cluster"
 HOSTNAME = "kubernetes.io/hostname"

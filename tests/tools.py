@@ -14,7 +14,7 @@ from typing import NoReturn
 
 import pytest
 
-from sloth.artifacts.build_from_source.debian import write_layer
+from sloth.artifacts.build_from_source.debian_layer import write_layer
 from sloth.files.paths import cache_dir
 from tests.debian_sources import KEYRING, debian_sources, read_host_release
 

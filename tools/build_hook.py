@@ -11,7 +11,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 
 class CommitHook(BuildHookInterface):  # type: ignore[type-arg]  # its parameters differ between hatchling's versions
-    """Adds the file that `sloth.commit` reads, and writes nothing into the checkout."""
+    """Adds the file that `sloth.build_commit` reads, and writes nothing into the checkout."""
 
     _folder: tempfile.TemporaryDirectory[str] | None = None
 

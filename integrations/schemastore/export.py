@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.config.check import build_published_schema
-from sloth.config.templates import list_spec_templates, render_starter_spec
+from sloth.config.starter_specs import list_spec_templates, render_starter_spec
 
 Schema = dict[str, Any]
 NAME = "sloth-kubernetes"

@@ -12,8 +12,8 @@ from typing import Any
 
 from typer.main import get_command
 
-from sloth.catalogue.folder import catalogue
-from sloth.catalogue.reference import render_reference_section
+from sloth.addon_manager.definition import catalogue
+from sloth.addon_manager.reference_docs import render_reference_section
 from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.help import format_subcommand_help, overview
 from sloth.cli.kube.parser import Parser

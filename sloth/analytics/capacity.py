@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from sloth.analytics.cluster_snapshot import Pod, Snapshot, read_amounts, sum_pod_resources
 from sloth.analytics.scheduling import Filters, Scheduler, selects_node
-from sloth.analytics.snapshot import Pod, Snapshot, read_amounts, sum_pod_resources
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import selects
+from sloth.kube.workloads.object_relations import selects
 from sloth.kube.workloads.owners import Key, build_object_key, format_key
 from sloth.kube.workloads.view import Map, number, part, parts
 from sloth.model.outage import NO_CONTROLLER

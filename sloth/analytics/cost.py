@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from sloth.analytics.snapshot import Node, Pod, Snapshot, sum_requests
+from sloth.analytics.cluster_snapshot import Node, Pod, Snapshot, sum_requests
 from sloth.kube.workloads.owners import format_key
 from sloth.model.money import Money, split_money, sum_by_currency
 

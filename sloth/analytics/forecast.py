@@ -13,8 +13,8 @@ from itertools import combinations, pairwise
 from statistics import fmean, median
 from typing import Literal
 
-from sloth.analytics.history import DAY, SPAN, Point
-from sloth.analytics.runaway import find_runaway_growth
+from sloth.analytics.runaway_growth import find_runaway_growth
+from sloth.analytics.usage_history import DAY, SPAN, Point
 
 MIN_DAYS, HORIZON = 7, 90
 MAX_FORECAST_DAYS = 4 * HORIZON  # a later end of a range is given as this

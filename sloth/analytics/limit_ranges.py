@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from sloth.analytics.snapshot import read_amounts, sum_pod_resources
+from sloth.analytics.cluster_snapshot import read_amounts, sum_pod_resources
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.view import Map, part, parts

@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice
 
-from sloth.analytics.snapshot import Amounts, Node, Pod, Snapshot, sum_requests
-from sloth.kube.workloads.listing import selects
+from sloth.analytics.cluster_snapshot import Amounts, Node, Pod, Snapshot, sum_requests
+from sloth.kube.workloads.object_relations import selects
 from sloth.kube.workloads.view import Map, part, parts, text
 from sloth.model import node_selection
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from sloth.catalogue.ingress import list_keeping_pools
+from sloth.addon_manager.ingress import list_keeping_pools
 from sloth.clouds.user_data import host_key
 from sloth.contracts.aws_roles import replace_aws_profile
 from sloth.contracts.aws_session import open_aws_session
 from sloth.contracts.cloud import Abilities, Cloud, Sdk, Shared
 from sloth.contracts.cloud_limits import Limits
 from sloth.contracts.credentials import Credential, log_in
-from sloth.contracts.outputs import fitting, number, user_data
+from sloth.contracts.pulumi_outputs import fitting, number, user_data
 from sloth.model.cloud import (
     ANYWHERE,
     CLUSTER_TAG,
@@ -33,9 +33,9 @@ from sloth.model.cloud import (
     image_for,
 )
 from sloth.model.credential_provider import CREDENTIAL_PROVIDERS, CredentialProvider
+from sloth.model.disk_sizes import Sizing, SystemDisk
+from sloth.model.dns_records import Listed, NamePlan
 from sloth.model.kept_address import AddressRules, is_kept
-from sloth.model.names import Listed, NamePlan
-from sloth.model.sizes import Sizing, SystemDisk
 
 __all__ = [
     "ANYWHERE",

@@ -5,7 +5,7 @@ It is used in the plugin's `drift.py` and `direct.py`, and in its Pulumi program
 
 from __future__ import annotations
 
-from sloth.clouds.owning import owning
+from sloth.clouds.property_ownership import owning
 from sloth.clouds.trust_policy import with_trust_limits
 from sloth.model.cloud_api import ApiAnswer, CloudApi, DirectResource, Properties
 from sloth.model.cloud_drift import (

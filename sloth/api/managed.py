@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.contracts.crossplane import CrossplaneKind, Declared, Output
 from sloth.contracts.managed import Managed
-from sloth.contracts.managed_parts import (
+from sloth.contracts.managed_helpers import (
     SUPPORT_FIELD,
     api_sources,
     is_private,
@@ -16,7 +16,7 @@ from sloth.contracts.managed_parts import (
     taint_fields,
     window_problems,
 )
-from sloth.model.calendar import read_recurrence
+from sloth.model.cron import read_recurrence
 from sloth.model.maintenance import MaintenanceSpec
 from sloth.model.managed import Fee, ManagedPlan, NodePool, Seen, SeenCluster, SeenPool, Token
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from sloth.contracts.delivery import deliver, mark_delivered
+from sloth.contracts.artifact_delivery import deliver, mark_delivered
 from sloth.contracts.host_login import BASTION_FIELDS, bastion_login, key_fields
-from sloth.contracts.jump import reached
+from sloth.contracts.jump_host import reached
 from sloth.contracts.known_hosts import look_up as look_up_known_host
-from sloth.contracts.parallel import answers, one, together
+from sloth.contracts.parallel_queries import answers, one, together
 from sloth.contracts.provider import Balancer, Emit, LoginOptions, Machines, MakesMachines, Provider
 from sloth.contracts.secret_ref import resolve as resolve_secret
 from sloth.contracts.ssh_config import (
@@ -19,18 +19,18 @@ from sloth.contracts.ssh_config import (
     read_configs,
 )
 from sloth.errors import ConfigError, CredentialsError, KubernetesError, MachinesError, SlothError, StepError, TooSlow
-from sloth.files.durable import hold_flock
+from sloth.files.atomic_write import hold_flock
 from sloth.files.folders import private
 from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event
 from sloth.model.facts import Facts
-from sloth.model.limits import SHELL_FACTOR, stretched, with_larger_factor
 from sloth.model.node import Lease, Login, Machine, Node, Profile
 from sloth.model.plan import MachineChange, MachineRequest
 from sloth.model.secret import Reference, Secret, mask
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.model.step import Ask, Do, Put, Result, Retry, Script, Step, Upload, Wait, run_step, run_steps
+from sloth.model.timeout_factor import SHELL_FACTOR, stretched, with_larger_factor
 
 __all__ = [
     "BASTION_FIELDS",

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.applications.domain import get_path, list_domains
-from sloth.applications.folders import is_shared_volume
-from sloth.catalogue.folder import APP, POSTGRES
+from sloth.addon_manager.definition import APP, POSTGRES
+from sloth.applications.ingress import get_path, list_domains
+from sloth.applications.volume_layout import is_shared_volume
 from sloth.model.addon_settings import IgnoreRule
-from sloth.model.limits import stretched
 from sloth.model.spec import AddonSpec, ClusterSpec
+from sloth.model.timeout_factor import stretched
 
 DATABASE_URL = "DATABASE_URL"
 _STEP_SECONDS = 600.0

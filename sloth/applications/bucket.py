@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from sloth.catalogue.source import Object
+from sloth.addon_manager.source import Object
 from sloth.model.spec import AddonSpec
 
 GARAGE = "garage"  # the addon, its namespace, and the value that selects it

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.source import Object
 from sloth.applications.application import Application
-from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.kube.pod_security import ENFORCE

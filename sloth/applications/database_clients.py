@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.render import list_config_references
+from sloth.addon_manager.render import list_config_references
 
 if TYPE_CHECKING:
     from sloth.kube import Client

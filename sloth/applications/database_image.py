@@ -6,9 +6,9 @@ import copy
 import re
 from collections.abc import Sequence
 
+from sloth.addon_manager.source import Object
 from sloth.applications.pods import get_container
 from sloth.applications.postgres import CONTAINER, find_database_server
-from sloth.catalogue.source import Object
 
 _PINNED = "sloth.dev/image"  # annotation of the server; an admission webhook may rewrite the image in the pod template
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")

@@ -6,10 +6,10 @@ import copy
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from sloth.applications.app import list_ports
+from sloth.addon_manager.installation import ExternalInstallation
+from sloth.addon_manager.object_lookup import fetch_live_objects, name_of
+from sloth.addon_manager.source import Fetcher, Object, ServiceCalls
 from sloth.applications.application import get_database_name, get_database_values, has_own_database, is_application
-from sloth.applications.calls import find_manifest_references
-from sloth.applications.marker import read_configuration
 from sloth.applications.network_policy import (
     ALLOW_WITH,
     is_isolation_policy,
@@ -18,9 +18,9 @@ from sloth.applications.network_policy import (
     with_callers,
 )
 from sloth.applications.pods import drops_net_raw, find_web_deployment
-from sloth.catalogue.installation import ExternalInstallation
-from sloth.catalogue.placement import fetch_live_objects, name_of
-from sloth.catalogue.source import Fetcher, Object, ServiceCalls
+from sloth.applications.render import list_ports
+from sloth.applications.revision_marker import read_configuration
+from sloth.applications.service_references import find_manifest_references
 from sloth.kube.pod_security import get_pod_template
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.addon_settings import ServiceWait

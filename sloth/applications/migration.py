@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sloth.addon_manager.object_lookup import fetch_live_objects
+from sloth.addon_manager.source import Object, Say
 from sloth.applications.rollout import STUCK_SECONDS, diagnose_pod
-from sloth.catalogue.placement import fetch_live_objects
-from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError
 from sloth.kube.faults import ApiError
 from sloth.kube.kstatus import index_conditions

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from ipaddress import ip_network
 
-from sloth.catalogue.source import Object
+from sloth.addon_manager.source import Object
 
 ALLOW_WITH = "sloth.dev/allow-with"  # annotation of an entry's policy: the path of the value that allows further sources
 _CALLERS = "sloth.dev/callers"  # annotation of an entry's policy: the namespaces whose entries name its Service

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.object_lookup import name_of
+from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.source import Object
 from sloth.applications.application import Application
-from sloth.catalogue.placement import name_of
-from sloth.catalogue.render import LABEL
-from sloth.catalogue.source import Object
 from sloth.kube.api import format_label_selector
 
 if TYPE_CHECKING:

@@ -12,15 +12,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.parts import render_template_manifest
+from sloth.addon_manager.definition import POSTGRES, read_template
+from sloth.addon_manager.render import CONFIG, DATABASE, KEEP
+from sloth.addon_manager.source import Object
 from sloth.applications.pods import get_container
-from sloth.catalogue.folder import POSTGRES, read_template
-from sloth.catalogue.render import CONFIG, DATABASE, KEEP
-from sloth.catalogue.source import Object
+from sloth.applications.template_manifests import render_template_manifest
 from sloth.errors import KubernetesError
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.model.copies import COPY_OF, INSTANCE_OF
 from sloth.model.program_output import quote_output
+from sloth.model.replicated_volumes import COPY_OF, INSTANCE_OF
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -8,17 +8,17 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.applications.app import COMPONENT, PART_OF
-from sloth.applications.build import Build
-from sloth.applications.failure import Failures
-from sloth.applications.image_folders import LIST_DECLARED, discards_files, parse_volume_paths
-from sloth.applications.lent_shell import inject_busybox_shell
+from sloth.addon_manager.definition import APP, read_template
+from sloth.addon_manager.object_lookup import fetch_live_objects, name_of
+from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.source import Object, Say
+from sloth.applications.busybox_shell import inject_busybox_shell
+from sloth.applications.deploy_errors import Failures
+from sloth.applications.image_pull import Build
+from sloth.applications.image_volumes import LIST_DECLARED, discards_files, parse_volume_paths
 from sloth.applications.migration import JobRunner
 from sloth.applications.pods import CONTAINER, get_container, pin_to_volume_node
-from sloth.catalogue.folder import APP, read_template
-from sloth.catalogue.placement import fetch_live_objects, name_of
-from sloth.catalogue.render import LABEL
-from sloth.catalogue.source import Object, Say
+from sloth.applications.render import COMPONENT, PART_OF
 from sloth.errors import SlothError
 from sloth.kube.retry import suspend_outage_retries
 from sloth.model.event import Activity

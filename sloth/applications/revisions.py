@@ -7,19 +7,28 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name, plan_apply_set, retry_until_admitted
+from sloth.addon_manager.data_loss_consent import Consent
+from sloth.addon_manager.data_loss_guard import describe_kept_objects, exclude_data_deletions, keep_claim_sizes
+from sloth.addon_manager.ignored_fields import preserve_ignored_fields, without_ignored
+from sloth.addon_manager.object_lookup import get_object_identity
+from sloth.addon_manager.placeholders import without_filled_keys
+from sloth.addon_manager.rollback_target import Target, build_no_revision_error
+from sloth.addon_manager.source import Object, Say
 from sloth.applications.application import Application
-from sloth.applications.build import Build
-from sloth.applications.going_back import (
-    list_database_switch_losses,
-    with_present_callers,
-    with_present_database,
-    with_present_policies,
-    with_present_secrets,
+from sloth.applications.deploy_journal import lock_application, read_journal
+from sloth.applications.deploy_losses import inspect_running_image, list_deploy_losses, list_object_losses
+from sloth.applications.deploy_stages import Stages
+from sloth.applications.image_pull import Build
+from sloth.applications.pods import (
+    find_web_deployment,
+    get_container,
+    has_recreate_strategy,
+    list_running_deployments,
+    replaces_pods,
 )
-from sloth.applications.journal import lock_application, read_journal
-from sloth.applications.kept_secrets import digest_replaced_secrets
-from sloth.applications.losses import inspect_running_image, list_deploy_losses, list_object_losses
-from sloth.applications.marker import (
+from sloth.applications.prefetch import prefetch_deploy_objects, prefetch_plan_objects
+from sloth.applications.revision_marker import (
     CONFIGURATION,
     WORKLOADS,
     find_marker_data,
@@ -32,30 +41,21 @@ from sloth.applications.marker import (
     with_deployed_build,
     without_configuration,
 )
-from sloth.applications.pods import (
-    find_web_deployment,
-    get_container,
-    has_recreate_strategy,
-    list_running_deployments,
-    replaces_pods,
+from sloth.applications.rollback import (
+    list_database_switch_losses,
+    with_present_callers,
+    with_present_database,
+    with_present_policies,
+    with_present_secrets,
 )
-from sloth.applications.read_ahead import prefetch_deploy_objects, prefetch_plan_objects
-from sloth.applications.stages import Stages
-from sloth.applications.switch import Switch, Version, read_version_name, runs_other_version
-from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name, plan_apply_set, retry_until_admitted
-from sloth.catalogue.consent import Consent
-from sloth.catalogue.guard import describe_kept_objects, exclude_data_deletions, keep_claim_sizes
-from sloth.catalogue.ignored_fields import preserve_ignored_fields, without_ignored
-from sloth.catalogue.placeholders import without_filled_keys
-from sloth.catalogue.placement import get_object_identity
-from sloth.catalogue.rollback_target import Target, build_no_revision_error
-from sloth.catalogue.source import Object, Say
+from sloth.applications.secret_merging import digest_replaced_secrets
+from sloth.applications.version_switch import Switch, Version, read_version_name, runs_other_version
 from sloth.kube.applying.history import Kept, select_stored_apply
 from sloth.kube.applying.history import objects as read_revision
 from sloth.kube.applying.plan import ApplySet
 from sloth.kube.applying.proposal import Proposal
+from sloth.kube.response_cache import cache_reads
 from sloth.kube.secret_data import fold_string_data
-from sloth.kube.snapshot import cache_reads
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.spec import AddonSpec
 

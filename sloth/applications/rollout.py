@@ -10,14 +10,14 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.source import Object, Say
+from sloth.addon_manager.source import Object, Say
 from sloth.errors import SlothError
 from sloth.kube.kstatus import health, index_conditions
 from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import together
-from sloth.kube.workloads.verdict import evaluate_container, list_container_statuses
+from sloth.kube.workloads.object_health import evaluate_container, list_container_statuses
 from sloth.model.event import Activity
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client

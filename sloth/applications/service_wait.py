@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Sequence
 
-from sloth.catalogue.source import Object
+from sloth.addon_manager.source import Object
 from sloth.model.addon_settings import ServiceWait
 
 CONTAINER = "await-services"

@@ -15,11 +15,11 @@ from collections.abc import Sequence
 from pathlib import PurePosixPath
 from typing import Any
 
-from sloth.artifacts.fetch import Http, Refused
-from sloth.artifacts.layout import Variant
+from sloth.artifacts.blob_store import Store, Stored
+from sloth.artifacts.http_download import Http, Refused
+from sloth.artifacts.mirror_layout import Variant
 from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.registry_pull import pull_layer
-from sloth.artifacts.store import Store, Stored
 from sloth.errors import ConfigError, MachinesError
 from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
 from sloth.model.artifact import Need

@@ -7,7 +7,7 @@ import secrets
 import shutil
 from pathlib import Path
 
-from sloth.artifacts.ensure import ensure_artifacts
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.contracts.provider import Emit
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir

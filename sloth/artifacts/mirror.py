@@ -13,9 +13,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from sloth.artifacts.entries import Entry, dump_index, keep_unknown_fields, parse_index, parse_unknown_fields, to_index_entry
-from sloth.artifacts.oci import open_replacement
-from sloth.artifacts.store import Stored
+from sloth.artifacts.blob_store import Stored
+from sloth.artifacts.index_format import Entry, dump_index, keep_unknown_fields, parse_index, parse_unknown_fields, to_index_entry
+from sloth.artifacts.oci_archive import open_replacement
 from sloth.errors import MachinesError
 from sloth.model.artifact import Artifact
 

@@ -9,9 +9,9 @@ import queue
 import threading
 import time
 
-from sloth.artifacts.fetch import Http, Refused, tls_context
+from sloth.artifacts.http_download import Http, Refused, tls_context
 from sloth.errors import MachinesError
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 from sloth.model.versions import list_later_patches
 
 log = logging.getLogger(__name__)

@@ -10,9 +10,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from sloth.artifacts.ensure import ensure_artifacts, find_local_artifacts
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.provisioning import ensure_artifacts, find_local_artifacts
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
 from sloth.model.artifact import Artifact, Need

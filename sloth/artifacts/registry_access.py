@@ -14,8 +14,8 @@ from http import HTTPStatus
 from urllib.parse import urlencode, urlsplit
 
 from sloth.artifacts.docker_login import HUB, Login, LoginUnreadableError, normalize_registry_name, read_stored_login
-from sloth.artifacts.fetch import Http, Refused
-from sloth.artifacts.obstacles import is_tls_or_proxy_error
+from sloth.artifacts.http_download import Http, Refused
+from sloth.artifacts.tls_proxy_errors import is_tls_or_proxy_error
 from sloth.errors import MachinesError
 from sloth.model.secret import Secret
 from sloth.model.spec import RegistryLogin

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from urllib.parse import urlencode, urljoin, urlsplit
 
-from sloth.artifacts.fetch import Http, Refused
-from sloth.artifacts.oci import Blob
+from sloth.artifacts.http_download import Http, Refused
+from sloth.artifacts.oci_archive import Blob
 from sloth.artifacts.registry_access import Registries, build_origin_endpoint
 from sloth.artifacts.registry_pull import parse_image_reference
 from sloth.net.no_proxy import is_loopback

@@ -15,14 +15,14 @@ from typing import IO
 from urllib.parse import urlsplit
 
 from sloth.artifacts.addon_file import describe_file_recipe, fetch_file
-from sloth.artifacts.entries import is_pinned_by_manifest
-from sloth.artifacts.fetch import LIMIT, Http, Refused
-from sloth.artifacts.layout import ARCH, Variant
-from sloth.artifacts.lock import Lock
-from sloth.artifacts.probe import detect_outage
+from sloth.artifacts.blob_store import Store, Stored, image_key
+from sloth.artifacts.http_download import LIMIT, Http, Refused
+from sloth.artifacts.index_format import is_pinned_by_manifest
+from sloth.artifacts.lock_file import Lock
+from sloth.artifacts.mirror_layout import ARCH, Variant
 from sloth.artifacts.registry_access import Registries, build_origin_endpoint
 from sloth.artifacts.registry_pull import parse_image_reference, pull_image_archive, resolve_image
-from sloth.artifacts.store import Store, Stored, image_key
+from sloth.artifacts.server_reachability import detect_outage
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
 from sloth.model.artifact import Artifact, Kind, Need

@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote, urldefrag, urljoin, urlsplit
 
-from sloth.artifacts.fetch import Http, Refused, tls_context
-from sloth.artifacts.store import Store, Stored
+from sloth.artifacts.blob_store import Store, Stored
+from sloth.artifacts.http_download import Http, Refused, tls_context
 from sloth.errors import MachinesError
 from sloth.net.requests import split_url_credentials
 

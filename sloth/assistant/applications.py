@@ -9,23 +9,23 @@ from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
-from sloth.applications.deploys import list_deploys
-from sloth.applications.going_back import read_database_name
-from sloth.applications.journal import JOURNAL_LABEL, parse_journal
+from sloth.addon_manager.definition import parse_image_version
+from sloth.addon_manager.render import LABEL
+from sloth.applications.deploy_history import list_deploys
+from sloth.applications.deploy_journal import JOURNAL_LABEL, parse_journal
+from sloth.applications.rollback import read_database_name
 from sloth.assistant.answer import Answer
-from sloth.assistant.diagnosis.reader import Reader
-from sloth.catalogue.folder import parse_image_version
-from sloth.catalogue.render import LABEL
-from sloth.fleet.allowed import choose_namespace, list_if_permitted
-from sloth.fleet.plans.app_parts import identify_app_workload
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.fleet.permitted_lists import choose_namespace, list_if_permitted
+from sloth.fleet.plans.app_workloads import identify_app_workload
 from sloth.fleet.scope import Scope
 from sloth.health.applications.processes import describe_process
 from sloth.health.applications.verdict import Verdict
 from sloth.health.observation import Process
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.times import format_age, format_duration
-from sloth.model.calendar import find_next_run
+from sloth.model.cron import find_next_run
 
 _KINDS = ("deployments", "cronjobs", "statefulsets", "ingresses")
 _MOST_DEPLOYS = 5

@@ -12,15 +12,15 @@ from sloth.assistant.answer import Answer
 from sloth.assistant.english.grammar import Request, parse_sentence
 from sloth.assistant.english.rules import RULES
 from sloth.assistant.intents.applications import answer_about_applications
-from sloth.assistant.intents.choices import UnparsedSentenceError, list_interpretations
 from sloth.assistant.intents.complaints import answer_complaint, is_misparsed_change_request
+from sloth.assistant.intents.did_you_mean import UnparsedSentenceError, list_interpretations
+from sloth.assistant.intents.handlers import CLUSTER_WIDE_INTENTS, INTENTS
 from sloth.assistant.intents.mentions import Mentions, find_mentions
 from sloth.assistant.intents.question import NotUnderstoodError, Question
-from sloth.assistant.intents.table import CLUSTER_WIDE_INTENTS, INTENTS
 from sloth.errors import SlothError, UsageError
 from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH
 from sloth.fleet.scope import Scope
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 if TYPE_CHECKING:
     from sloth.assistant.model.chat import ToolUse

@@ -8,8 +8,8 @@ from dataclasses import replace
 from sloth.assistant.answer import Answer
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
+from sloth.model.text_formatting import pluralize
 from sloth.model.user import User
-from sloth.model.words import pluralize
 from sloth.runtime.restart import restart_after_catch_up
 
 _SHOWN = 50

@@ -16,7 +16,7 @@ from sloth.kube.api import format_label_selector
 from sloth.kube.workloads.log_lines import LogLine, LogOptions
 from sloth.kube.workloads.times import when
 from sloth.model.durations import parse_duration
-from sloth.model.words import make_printable, pluralize
+from sloth.model.text_formatting import make_printable, pluralize
 
 Hide = Callable[[str, str], Awaitable[str]]  # of a text and its namespace
 MOST_LINES, MOST_LOGS, MOST_SEARCHED = 500, 5, 5000

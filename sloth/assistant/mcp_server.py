@@ -11,8 +11,8 @@ from mcp.server import Server
 from mcp.server.stdio import stdio_server
 
 from sloth import __version__
-from sloth.assistant.model.budget import LARGEST_RESULT, truncate_middle
 from sloth.assistant.model.settings import find_shared_data
+from sloth.assistant.model.token_budget import LARGEST_RESULT, truncate_middle
 from sloth.assistant.tools.definitions import TOOLS
 from sloth.assistant.tools.toolbox import INSTRUCTIONS, Result, Toolbox
 from sloth.errors import SlothError

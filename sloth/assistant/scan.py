@@ -10,15 +10,15 @@ from shlex import quote
 import msgspec
 
 from sloth.assistant.answer import Answer
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
+from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.scope import Scope
-from sloth.fleet.sources import ClusterInfo
 from sloth.fleet.threads import run_in_daemon_thread
 from sloth.kube.request import Request
 from sloth.model.spec import ScanSpec
 from sloth.model.user import User
 from sloth.operations.scan.actions import Settings, scan_cluster
-from sloth.operations.scan.text import format_text
+from sloth.operations.scan.text_report import format_text
 from sloth.runtime.network_policies import is_enforcing
 from sloth.runtime.spec import load_selected_spec, peek_record
 from sloth.security.finding import NodeScan, NotChecked, ScanReport

@@ -10,7 +10,7 @@ import hmac
 import re
 from dataclasses import dataclass
 
-from sloth.backup.cms import DecryptionError, load_private_key
+from sloth.backup.cms_decryption import DecryptionError, load_private_key
 from sloth.model.secret import Secret
 
 MAGIC = b"age-encryption.org/v1\n"

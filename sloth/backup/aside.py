@@ -8,14 +8,14 @@ from __future__ import annotations
 from pathlib import PurePosixPath
 from shlex import quote
 
+from sloth.backup.rollback import get_rollback_point
 from sloth.backup.scripts import render_template
-from sloth.backup.way_back import get_rollback_point
 from sloth.etcd.access import EtcdAccess
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.node_state import NodeState
+from sloth.model.node_restore_layout import NodeState
 from sloth.model.step import Do
-from sloth.node_setup.disks import SCRIPT, mount_functions
+from sloth.node_setup.data_disks import SCRIPT, mount_functions
 
 ASIDE = "/var/lib/sloth/aside"
 _HIDDEN = ".sloth-aside"  # on a disk of etcd's own

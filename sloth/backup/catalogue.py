@@ -12,9 +12,14 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.key_policy import build_policy
+from sloth.backup.integrity import Row as Row  # noqa: PLC0414
+from sloth.backup.integrity import inspect_backup as inspect_backup  # noqa: PLC0414
+from sloth.backup.integrity import mark_superseded as mark_superseded  # noqa: PLC0414
 from sloth.backup.lineage import Lineages, read_lineages
+from sloth.backup.location import BackupLocation
+from sloth.backup.location_cache import Seen, locate_cache_file
 from sloth.backup.manifest import Manifest, UnreadableManifest, split_signature
+from sloth.backup.manifest_trust import read_trusted_manifest as read_trusted_manifest  # noqa: PLC0414
 from sloth.backup.names import (
     ARCHIVE,
     DAMAGED,
@@ -34,24 +39,19 @@ from sloth.backup.newest import (
     require_newer_files_readable,
     require_unambiguous,
 )
-from sloth.backup.pins import unpin_backup
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import find_future_dated, find_other_location, get_keyring, get_last_location, has_backups
+from sloth.backup.pinned_digests import unpin_backup
 from sloth.backup.retention import DAY
 from sloth.backup.scripts import UploadSettings, render_local_storage_script, render_s3_upload, send_to_folder
-from sloth.backup.seen import Seen, locate_cache_file
-from sloth.backup.state import Row as Row  # noqa: PLC0414
-from sloth.backup.state import inspect_backup as inspect_backup  # noqa: PLC0414
-from sloth.backup.state import mark_superseded as mark_superseded  # noqa: PLC0414
-from sloth.backup.trusted import read_trusted_manifest as read_trusted_manifest  # noqa: PLC0414
+from sloth.backup.state_entries import find_future_dated, find_other_location, get_keyring, get_last_location, has_backups
+from sloth.backup.upload_policy import build_policy
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
 from sloth.files.paths import data_dir
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec
+from sloth.model.text_formatting import pluralize
 from sloth.model.versions import format_minor_version, minor
-from sloth.model.words import pluralize
 
 if TYPE_CHECKING:
     from sloth.backup.search import BackupSearch
@@ -60,7 +60,7 @@ if TYPE_CHECKING:
 
 def open_backup_location(options: Options, spec: ClusterSpec) -> BackupLocation:
     """Return the backup location that the spec configures. Raises UsageError, CredentialsError or StateError."""
-    from sloth.backup.places import BucketLocation, DirectoryLocation, open_location
+    from sloth.backup.storage import BucketLocation, DirectoryLocation, open_location
 
     root, backup = data_dir(options.state_dir), spec.backup
     if backup.to:
@@ -97,7 +97,7 @@ def _resolve_credentials(access_key: Mapping[str, Any], secret_key: Mapping[str,
 
 def require_mounted(location: BackupLocation, cluster: str, record: Record) -> None:
     """Raise StateError `backup/not-mounted` if a folder that had backups is now an empty mount point."""
-    from sloth.backup.places import DirectoryLocation
+    from sloth.backup.storage import DirectoryLocation
 
     if not isinstance(location, DirectoryLocation) or location.own or location.read(MARK):
         return
@@ -117,7 +117,7 @@ def require_mounted(location: BackupLocation, cluster: str, record: Record) -> N
 
 def mark(location: BackupLocation) -> None:
     """Write the marker file that shows that a directory contains backups."""
-    from sloth.backup.places import DirectoryLocation
+    from sloth.backup.storage import DirectoryLocation
 
     if isinstance(location, DirectoryLocation) and not location.read(MARK):
         location.write(MARK, b"Backups of sloth are here. Without this file none are brought here any more.\n")
@@ -128,7 +128,7 @@ def mark_location_if_mounted(location: BackupLocation, cluster: str, record: Rec
 
     A missing directory is created only directly below a mount point. Raises StateError.
     """
-    from sloth.backup.places import DirectoryLocation
+    from sloth.backup.storage import DirectoryLocation
 
     if not isinstance(location, DirectoryLocation):
         return
@@ -359,7 +359,7 @@ def prepare_node_uploads(options: Options, spec: ClusterSpec, record: Record, *,
 
 
 def _list_bucket_risks(options: Options, spec: ClusterSpec) -> list[str]:
-    from sloth.backup.protection import list_upload_key_risks
+    from sloth.backup.bucket_protection import list_upload_key_risks
 
     try:
         return list_upload_key_risks(open_backup_location(options, spec), spec.backup, options.state)

@@ -10,22 +10,22 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 
-from sloth.backup.agreed_keep import Policy, get_confirmed_policy
 from sloth.backup.catalogue import inspect_backup, mark_superseded
+from sloth.backup.confirmed_retention import Policy, get_confirmed_policy
+from sloth.backup.integrity import Row, StoredVolumeBackup
 from sloth.backup.inventory_file import SUFFIX, StoredInventory, read_inventory, write_inventory
 from sloth.backup.keys import check_signature, compute_fingerprint
 from sloth.backup.lineage import read_lineages
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import UnreadableManifest, split_signature
 from sloth.backup.names import build_backup_name, list_backups_with_manifest, parse_backup_time, parse_cluster_name
-from sloth.backup.pins import find_pinned_digest
-from sloth.backup.place import BackupLocation
+from sloth.backup.pinned_digests import find_pinned_digest
 from sloth.backup.pruning import plan_pruning
-from sloth.backup.record import get_keyring, get_last_location
 from sloth.backup.retention import compute_week_number
-from sloth.backup.state import Row, StoredVolumeBackup
+from sloth.backup.state_entries import get_keyring, get_last_location
 from sloth.errors import KubernetesError
 from sloth.model.record import Record
-from sloth.model.words import format_short_list
+from sloth.model.text_formatting import format_short_list
 
 _MAX_DISMISSED = 1000  # names; each control-plane node reports its last 100
 

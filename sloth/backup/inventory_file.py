@@ -7,11 +7,11 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 
+from sloth.backup.location import BackupLocation
+from sloth.backup.location_cache import Kind
 from sloth.backup.manifest import Manifest, SignedManifest
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import Keys
 from sloth.backup.seal import is_sealed, with_seal
-from sloth.backup.seen import Kind
+from sloth.backup.state_entries import Keys
 from sloth.errors import StateError
 
 SUFFIX = ".inventory"
@@ -29,8 +29,8 @@ class StoredInventory:
     dismissed: Collection[str] = ()
     manifests: Mapping[str, Manifest] = field(default_factory=dict)  # of those whose contents matter to `prune`
     verified: Mapping[str, int] = field(default_factory=dict)
-    pins: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.pins
-    unchecked: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.seen
+    pins: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.pinned_digests
+    unchecked: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.location_cache
     notes: Mapping[str, str] = field(default_factory=dict)  # of restores: file -> text
     was_lost: bool = False  # an earlier inventory was deleted or overwritten, and no person has pruned since
     is_sealed: bool = False

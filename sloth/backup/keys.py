@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from sloth.backup.certificate import REPLACES
 from sloth.backup.certificate import compute_fingerprint as compute_fingerprint  # noqa: PLC0414
-from sloth.backup.record import Keys
+from sloth.backup.state_entries import Keys
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
 

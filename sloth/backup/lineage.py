@@ -12,13 +12,14 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields, replace
 
-from sloth.backup.formats import list_confirmed_notes
 from sloth.backup.inventory_file import load_inventory_once
 from sloth.backup.keys import append_signature, check_signature, compute_fingerprint
+from sloth.backup.legacy_formats import list_confirmed_notes
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest, split_signature
 from sloth.backup.names import parse_backup_time
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import (
+from sloth.backup.seal import is_sealed, with_seal
+from sloth.backup.state_entries import (
     Keys,
     OperationResult,
     UnfinishedRestore,
@@ -28,7 +29,6 @@ from sloth.backup.record import (
     is_unchecked_import,
     with_completed_restore,
 )
-from sloth.backup.seal import is_sealed, with_seal
 from sloth.errors import KubernetesError
 from sloth.model.record import Record
 

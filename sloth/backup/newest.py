@@ -6,12 +6,12 @@ import time
 from collections.abc import Sequence
 from itertools import groupby
 
+from sloth.backup.integrity import Row
 from sloth.backup.lineage import Lineages
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import parse_backup_time
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import find_future_dated, get_discarded_backups, get_last_result
-from sloth.backup.state import Row
+from sloth.backup.state_entries import find_future_dated, get_discarded_backups, get_last_result
 from sloth.errors import KubernetesError
 from sloth.model.record import Record
 

@@ -8,7 +8,6 @@ from shlex import quote
 from sloth.backup import scripts
 from sloth.backup.certificate import list_replaced_fingerprints
 from sloth.backup.mounts import render_mount_script
-from sloth.backup.record import Keys
 from sloth.backup.scripts import (
     CERTIFICATE,
     MANUAL,
@@ -20,12 +19,13 @@ from sloth.backup.scripts import (
     UploadSettings,
     render_template,
 )
-from sloth.backup.selection import ABSENT, render_selection_json
+from sloth.backup.state_entries import Keys
 from sloth.backup.timer import CURL, OWN, PRUNE, SEND, UNIT, UNITS, WAL_UNIT
+from sloth.backup.volume_selection import ABSENT, render_selection_json
 from sloth.model.node import Node
 from sloth.model.spec import BackupSpec, BackupVolumesSpec
 from sloth.model.step import Ask, Do, Put, Script, Step, run_step, run_steps
-from sloth.node_setup.inventory import add_paths_to_inventory
+from sloth.node_setup.host_inventory import add_paths_to_inventory
 from sloth.node_setup.packages import install_packages
 
 # Below 1024, so that only root can listen in its place, and below the ports of NFS clients, which begin at 665.

@@ -5,25 +5,25 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from sloth.backup.bases import find_active_full_backups, find_required_full_backups
+from sloth.backup.encrypted_stream import DamagedFileError, verify_chunks
+from sloth.backup.full_backups import find_active_full_backups, find_required_full_backups
+from sloth.backup.integrity import Row, StoredVolumeBackup, list_intact_volume_backups
 from sloth.backup.keys import compute_fingerprint
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
 from sloth.backup.newest import choose_most_current_backup
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import (
+from sloth.backup.retention import find_misordered_backups, select_backups_to_keep
+from sloth.backup.state_entries import (
     find_future_dated,
     get_installed_schedule,
     get_keyring,
     get_unfinished_restore,
     require_private_key,
 )
-from sloth.backup.retention import find_misordered_backups, select_backups_to_keep
-from sloth.backup.selection import matches_any_pattern
-from sloth.backup.state import Row, StoredVolumeBackup, list_intact_volume_backups
-from sloth.backup.stored_file import DamagedFileError, verify_chunks
+from sloth.backup.volume_selection import matches_any_pattern
 from sloth.backup.wal.pruning import select_wal_bases
-from sloth.model.calendar import list_runs_before
+from sloth.model.cron import list_runs_before
 from sloth.model.record import Record
 
 

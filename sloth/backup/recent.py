@@ -12,24 +12,30 @@ from threading import Thread
 from typing import TYPE_CHECKING, Any
 
 from sloth.backup.catalogue import inspect_backup, open_backup_location, require_mounted
+from sloth.backup.control_plane_storage import ControlPlaneLocation, is_on_control_plane
+from sloth.backup.integrity import Row, list_intact_volume_backups
 from sloth.backup.inventory import Inventory
 from sloth.backup.last_drill import get_last_drill
 from sloth.backup.lineage import Lineages, read_lineages
+from sloth.backup.location import BackupLocation
 from sloth.backup.names import MANIFEST, list_backups_with_manifest, parse_backup_time, parse_cluster_name, parse_owning_backup
 from sloth.backup.newest import find_ambiguity
-from sloth.backup.on_control_plane import ControlPlaneLocation, is_on_control_plane
-from sloth.backup.pins import list_possibly_replaced, pin_reported_digests
-from sloth.backup.place import BackupLocation
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import build_status_summary, find_future_dated, get_installed_schedule, get_keyring, get_last_location
+from sloth.backup.pinned_digests import list_possibly_replaced, pin_reported_digests
 from sloth.backup.retention import build_retention_policy
-from sloth.backup.state import Row, list_intact_volume_backups
+from sloth.backup.state_entries import (
+    build_status_summary,
+    find_future_dated,
+    get_installed_schedule,
+    get_keyring,
+    get_last_location,
+)
+from sloth.backup.storage import DirectoryLocation
 from sloth.errors import SlothError
-from sloth.model.limits import stretched
 from sloth.model.maintenance import get_local_node_name
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
+from sloth.model.timeout_factor import stretched
 from sloth.object_store.url import parse_url
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, replace
 
-from sloth.backup.record import get_unfinished_restore
+from sloth.backup.state_entries import get_unfinished_restore
 from sloth.errors import KubernetesError, SlothError
 from sloth.model.record import Record
 

@@ -19,7 +19,7 @@ from shlex import quote, split
 
 from sloth.backup.names import MARK
 from sloth.backup.timer import OWN, SEND
-from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK
+from sloth.model.host_requirements import EVICTION_PERCENT, LARGE_DISK
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec
 from sloth.node_setup.state_copy import FOLDER as STATE_COPY

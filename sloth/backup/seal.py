@@ -14,7 +14,7 @@ from typing import Any
 from sloth.backup.keys import append_signature, compute_fingerprint
 from sloth.backup.manifest import Manifest, split_signature
 from sloth.backup.names import ARCHIVE, MANIFEST
-from sloth.backup.record import Keys, is_signer_trusted
+from sloth.backup.state_entries import Keys, is_signer_trusted
 from sloth.model.secret import Secret
 
 _FIELD = "seal"

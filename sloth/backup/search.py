@@ -7,11 +7,11 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from sloth.backup.integrity import Row, StoredVolumeBackup, inspect_backup, list_intact_volume_backups
 from sloth.backup.lineage import Lineages
+from sloth.backup.location import BackupLocation
 from sloth.backup.names import list_backups_with_manifest, may_share_full_backups, parse_backup_time, parse_owning_backup
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import find_future_dated, get_discarded_backups, get_keyring, get_last_result
-from sloth.backup.state import Row, StoredVolumeBackup, inspect_backup, list_intact_volume_backups
+from sloth.backup.state_entries import find_future_dated, get_discarded_backups, get_keyring, get_last_result
 from sloth.model.record import Record
 from sloth.model.volume import Volume, VolumeCopy
 

@@ -13,17 +13,17 @@ from itertools import chain
 from shlex import join, quote
 from typing import TYPE_CHECKING
 
+from sloth.backup.encrypted_stream import DamagedFileError, require_digest
 from sloth.backup.node_files import install_age_and_zstd
 from sloth.backup.scripts import render_template
-from sloth.backup.stored_file import DamagedFileError, require_digest
 from sloth.backup.volumes import OpenedVolumeBackup
 from sloth.errors import ConnectError, Interrupted, KubernetesError, SlothError, StepError, UsageError
 from sloth.model.event import Activity
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Feed, Put, Result, Script, Step, run_step, run_steps
-from sloth.net.parts import split_into_parts
 from sloth.net.reconnect import Reconnect
-from sloth.node_setup.disks import mount_functions
+from sloth.net.stream_chunks import split_into_parts
+from sloth.node_setup.data_disks import mount_functions
 
 if TYPE_CHECKING:
     from sloth.backup.wal.restore import OpenedWal

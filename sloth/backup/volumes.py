@@ -15,17 +15,17 @@ from shlex import join, quote
 from typing import TYPE_CHECKING
 
 from sloth.backup.certificate import compute_fingerprint
-from sloth.backup.record import build_missing_key_error, get_keyring
 from sloth.backup.scripts import RUN, render_template
+from sloth.backup.state_entries import build_missing_key_error, get_keyring
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do
 from sloth.model.volume import SET_ASIDE, VolumeCopy
-from sloth.model.volume_view import Disk
+from sloth.model.volume_status import Disk
 
 if TYPE_CHECKING:
     from sloth.backup.age_header import OneTimeKey
-    from sloth.backup.stored_file import DamagedFileError
+    from sloth.backup.encrypted_stream import DamagedFileError
     from sloth.backup.wal.restore import OpenedWal
     from sloth.errors import KubernetesError
 
@@ -54,7 +54,7 @@ class OpenedVolumeBackup:
     """A stored volume backup, and the methods by which a node can fetch it. Only its header has been read."""
 
     copy: VolumeCopy
-    key: OneTimeKey | None  # None: `read` decrypts the file on this computer (sloth.backup.formats)
+    key: OneTimeKey | None  # None: `read` decrypts the file on this computer (sloth.backup.legacy_formats)
     file: str  # its path, if the place is a folder
     presign: Callable[[], Secret | None]  # makes a new address for a download
     read: Callable[[], Iterator[bytes]]  # what this machine passes on; raises Damage, StateError

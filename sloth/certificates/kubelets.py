@@ -10,8 +10,8 @@ from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.certificates.abilities import RenewsKubeletLogins, SignsKubelets
 from sloth.certificates.clocks import CLOCK_LIMIT, require_issuer_clocks
+from sloth.certificates.distribution_capabilities import RenewsKubeletLogins, SignsKubelets
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node

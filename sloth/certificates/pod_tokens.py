@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.certificates.abilities import RotatesTokenKey
+from sloth.certificates.distribution_capabilities import RotatesTokenKey
 from sloth.contracts.distribution import Distribution
 from sloth.errors import UsageError
 from sloth.model.cluster import Cluster

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from sloth.certificates.abilities import Certificates, RenewsWorkers
 from sloth.certificates.clocks import require_issuer_clocks
+from sloth.certificates.distribution_capabilities import Certificates, RenewsWorkers
 from sloth.certificates.kubelets import RenewKubelets
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, UsageError

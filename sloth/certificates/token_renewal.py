@@ -11,8 +11,8 @@ from shlex import quote
 
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_step, run_steps
-from sloth.node_setup.admin import Admin
-from sloth.node_setup.text import Texts
+from sloth.node_setup.admin_access import Admin
+from sloth.node_setup.file_templates import Texts
 
 _TEXTS = Texts(__package__)
 _RENEWED = "/run/sloth/tokens.renewed"

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 
 import typer
 
-from sloth.cli.scope import Context, Kubeconfig, Namespace
+from sloth.cli.cluster_selection import Context, Kubeconfig, Namespace
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 
@@ -68,7 +68,7 @@ def register(app: typer.Typer) -> None:
         kubeconfig: Kubeconfig = None,
     ) -> Outcome:
         """Suggest requests, autoscalers, and fewer or cheaper machines, each as a plan."""
-        from sloth.assistant.insights.questions import Question
+        from sloth.assistant.insights.report_requests import Question
         from sloth.cli import analytics_output as output
 
         where = output.ClusterSelection(context, namespace, kubeconfig)

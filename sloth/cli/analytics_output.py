@@ -12,12 +12,11 @@ from shutil import get_terminal_size
 from typing import NamedTuple
 
 from sloth.analytics.cost import Grouping
-from sloth.analytics.history import DAY, HOUR
+from sloth.analytics.usage_history import DAY, HOUR
+from sloth.assistant.insights.cluster_data import Evidence
 from sloth.assistant.insights.cost import report_cost
-from sloth.assistant.insights.evidence import Evidence
 from sloth.assistant.insights.findings import Finding, Report, SeriesForecast, add_plans
-from sloth.assistant.insights.questions import Question, build_report
-from sloth.assistant.insights.text import (
+from sloth.assistant.insights.report_format import (
     format_amount,
     format_cost,
     format_hours,
@@ -25,7 +24,8 @@ from sloth.assistant.insights.text import (
     format_table,
     format_time_until_full,
 )
-from sloth.cli.scope import format_plans, run_in_scope
+from sloth.assistant.insights.report_requests import Question, build_report
+from sloth.cli.cluster_selection import format_plans, run_in_scope
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.model.options import Options, Outcome

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from sloth.cli.scope import format_plans, run_in_cluster
+from sloth.cli.cluster_selection import format_plans, run_in_cluster
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 from sloth.runtime.duration_option import DurationOption

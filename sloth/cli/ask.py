@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from sloth.cli.scope import Context, Kubeconfig, Namespace
+from sloth.cli.cluster_selection import Context, Kubeconfig, Namespace
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 
@@ -33,7 +33,7 @@ def register(app: typer.Typer) -> None:
         evidence: Evidence = False,
     ) -> Outcome:
         """Ask about a cluster, or for a plan. Changes nothing."""
-        from sloth.cli.dialogue import Dialogue
+        from sloth.cli.ask_dialogue import Dialogue
         from sloth.errors import UsageError
 
         if model_only and no_model:

@@ -64,8 +64,8 @@ def _list_completions(source: Source, ctx: Any, incomplete: str) -> list[Complet
 
 
 def _list_clusters(options: Options) -> list[str]:
-    from sloth.runtime.spec_place import list_spec_locations
-    from sloth.state.places import list_clusters_at
+    from sloth.runtime.spec_location import list_spec_locations
+    from sloth.state.backends import list_clusters_at
 
     root = data_root(options)
     return [*list_clusters_at(options.state if options.state.startswith("file://") else "", root), *list_spec_locations(root)]
@@ -121,7 +121,7 @@ def _list_plugins(kind: Literal["addons", "providers", "distributions"], _option
 
 
 def _list_templates(_options: Options) -> Iterable[str]:
-    from sloth.config.templates import list_spec_templates
+    from sloth.config.starter_specs import list_spec_templates
 
     return list_spec_templates()
 

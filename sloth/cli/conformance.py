@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from sloth.cli.scope import Context, Kubeconfig
+from sloth.cli.cluster_selection import Context, Kubeconfig
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 from sloth.runtime.flags import Yes
@@ -52,7 +52,7 @@ def register(app: typer.Typer) -> None:
         """Run Kubernetes' conformance tests in a cluster, and keep the files for a certification."""
         from dataclasses import replace
 
-        from sloth.cli.scope import choose_cluster
+        from sloth.cli.cluster_selection import choose_cluster
         from sloth.operations.conformance.actions import Target, run_conformance, stop_conformance
         from sloth.operations.conformance.settings import choose_settings
         from sloth.runtime.clusters import Fleet, Selection

@@ -75,7 +75,7 @@ def explain_code(code: str) -> Outcome:
 
 def explain_field(path: str) -> Outcome:
     """Explain a spec field: its type, default, meaning and subfields. Raises UsageError."""
-    from sloth.config.describe import describe_field
+    from sloth.config.describe_field import describe_field
 
     field = describe_field(path)
     lines = [f"{field['path']} ({field['type']})", "", *([field["description"]] if field["description"] else [])]

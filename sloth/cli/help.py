@@ -50,8 +50,8 @@ def _as_outcome(text: str) -> Outcome:
 def _format_kube_help(words: Sequence[str]) -> str:
     from sloth.cli.kube.arguments import VERBS
     from sloth.cli.kube.help import format_subcommand_help, overview
-    from sloth.cli.kube.lookup import find
     from sloth.cli.kube.parser import Parser
+    from sloth.cli.kube.subcommand_lookup import find
 
     name, _ = find(words)
     return format_subcommand_help(Parser(VERBS[name])) if name in VERBS else overview(name)
@@ -59,9 +59,9 @@ def _format_kube_help(words: Sequence[str]) -> str:
 
 def _explain_topic(root: Any, words: list[str]) -> Outcome:
     from sloth import registry
-    from sloth.catalogue.folder import TEMPLATES
-    from sloth.cli.mistakes import guess_command
+    from sloth.addon_manager.definition import TEMPLATES
     from sloth.cli.providers import show_provider
+    from sloth.cli.usage_errors import guess_command
     from sloth.config.problem import find_similar_word
 
     topic, providers = ".".join(words), registry.names("providers")

@@ -17,7 +17,7 @@ from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 
 if TYPE_CHECKING:
-    from sloth.config.templates import Answers
+    from sloth.config.starter_specs import Answers
 
 Name = Annotated[
     str | None, typer.Argument(help="The cluster's name. Default: the directory's; in a pipe, demo.", metavar="NAME")
@@ -100,8 +100,8 @@ def draft_spec(
 ) -> Outcome:
     """Return the spec of a provider, of a template, or of the user's answers."""
     from sloth.clouds.node_identity import find_cloud
-    from sloth.config.first_addons import disable_bundled_ingress
-    from sloth.config.templates import render_starter_spec
+    from sloth.config.starter_addons import disable_bundled_ingress
+    from sloth.config.starter_specs import render_starter_spec
     from sloth.runtime.linked_clusters import list_used_cidrs
 
     render_starter_spec(name)  # refuses a wrong name before any question
@@ -137,8 +137,8 @@ def _with_backup_location(text: str) -> str:
     """Ask where the nodes store their backups, unless the cluster is local or managed."""
     from sloth import registry
     from sloth.cli.init_questions import ask_backup_location
-    from sloth.config.assemble import DEFAULT_PROVIDER
-    from sloth.config.templates import set_backup_location
+    from sloth.config.schema_assembly import DEFAULT_PROVIDER
+    from sloth.config.starter_specs import set_backup_location
     from sloth.files.yaml_edit import YamlEditor
 
     spec = YamlEditor(text).get("spec")
@@ -150,7 +150,7 @@ def _with_backup_location(text: str) -> str:
 
 
 def _choose_provider_template(provider: str | None) -> str:
-    from sloth.config.assemble import DEFAULT_PROVIDER
+    from sloth.config.schema_assembly import DEFAULT_PROVIDER
 
     return provider if provider and provider != DEFAULT_PROVIDER else "first"
 
@@ -174,7 +174,7 @@ def _report_created_spec(options: Options, path: Path, text: str, taken: list[st
 def _list_required_env_variables(spec: dict[str, Any]) -> list[str]:
     """List the environment variables that the spec refers to, and the unset variables that its clouds need for a login."""
     from sloth.clouds.node_identity import find_cloud
-    from sloth.config.tree import Mark, build_tree
+    from sloth.config.yaml_tree import Mark, build_tree
 
     fields = build_tree(spec, Mark("", 1, 1)).walk()
     variables = [tree.value for path, tree in fields if path[-1:] == ("env",) and isinstance(tree.value, str)]
@@ -189,7 +189,7 @@ def _check_spec_source_options(provider: str | None, template: str | None, sourc
     """Raise UsageError for an unknown provider, or if several options say what the spec is made from."""
     from sloth import registry
     from sloth.config.problem import find_similar_word, format_value
-    from sloth.config.templates import describe_provider
+    from sloth.config.starter_specs import describe_provider
     from sloth.errors import UsageError
 
     origins = {"--from": source, "--provider": provider, "--template": template}
@@ -238,7 +238,7 @@ def _apply_distribution_and_ports(text: str, name: str, distribution: str | None
     """Apply --distribution and --http-ports to a template. Raises UsageError if either option would have no effect."""
     from sloth import registry
     from sloth.clouds.node_identity import find_cloud
-    from sloth.config.templates import open_http_ports, set_distribution
+    from sloth.config.starter_specs import open_http_ports, set_distribution
     from sloth.errors import UsageError
     from sloth.files.yaml_edit import YamlEditor
 
@@ -255,9 +255,9 @@ def _apply_distribution_and_ports(text: str, name: str, distribution: str | None
 
 
 def _convert_other_tool_file(options: Options, source: str, name: str | None, default_name: str) -> Outcome:
-    from sloth.config.templates import render_starter_spec
+    from sloth.config.starter_specs import render_starter_spec
     from sloth.operations.importing.actions import NEW_CLUSTER, import_spec
-    from sloth.runtime.prompts import say
+    from sloth.runtime.terminal_user import say
 
     if name is not None:
         render_starter_spec(name)  # refuses a wrong name
@@ -271,7 +271,7 @@ def _convert_other_tool_file(options: Options, source: str, name: str | None, de
 
 
 def _render_template_spec(name: str, template: str, taken: list[str]) -> str:
-    from sloth.config.templates import choose_free_networks, list_spec_templates, render_starter_spec
+    from sloth.config.starter_specs import choose_free_networks, list_spec_templates, render_starter_spec
 
     if template not in list_spec_templates():
         from sloth.managed.first_spec import list_managed_services, render_managed_spec
@@ -293,9 +293,9 @@ def _render_spec_from_answers(options: Options, name: str, answers: Answers, tak
     from sloth import registry
     from sloth.cli.providers import summarize_provider
     from sloth.clouds.node_identity import find_cloud
-    from sloth.config.first_addons import add_cloud_addons, disable_bundled_ingress
     from sloth.config.load import load
-    from sloth.config.templates import choose_free_networks, render_spec_from_answers
+    from sloth.config.starter_addons import add_cloud_addons, disable_bundled_ingress
+    from sloth.config.starter_specs import choose_free_networks, render_spec_from_answers
     from sloth.managed.first_spec import render_managed_spec
 
     if service := registry.managed(answers.service):

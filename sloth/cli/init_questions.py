@@ -10,19 +10,19 @@ from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
 from sloth import registry
-from sloth.config.assemble import DEFAULT_PROVIDER
-from sloth.config.first_addons import find_addon_values, list_addon_credentials, list_cloud_addons
 from sloth.config.problem import suggest_choice
-from sloth.config.templates import Answers, describe_provider, list_spec_templates
+from sloth.config.schema_assembly import DEFAULT_PROVIDER
+from sloth.config.starter_addons import find_addon_values, list_addon_credentials, list_cloud_addons
+from sloth.config.starter_specs import Answers, describe_provider, list_spec_templates
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.managed import Managed
 from sloth.errors import SlothError, UsageError
 from sloth.managed.first_spec import describe_fee_and_support, example_pool_fields, list_managed_services
-from sloth.model.host_needs import get_host_needs
+from sloth.model.host_requirements import get_host_needs
 from sloth.model.spec import KubernetesSpec
 from sloth.object_store.url import parse_url
 from sloth.runtime.price_list import fetch_monthly_price, fits_control_plane, price_list
-from sloth.runtime.prompts import fit_to_terminal, read_answer, say
+from sloth.runtime.terminal_user import fit_to_terminal, read_answer, say
 
 _MAX_SIZES_SHOWN = 8  # sizes
 T = TypeVar("T")

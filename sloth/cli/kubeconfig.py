@@ -65,7 +65,7 @@ def register(app: typer.Typer) -> None:
         values = {"--user": user, "--group": group or None, "--ttl": ttl, "--tenant": tenant, "--namespace": namespace}
         given = {name: value for name, value in values.items() if value is not None}
         if token:
-            from sloth.cli.token import issue_exec_credential
+            from sloth.cli.kubeconfig_token import issue_exec_credential
 
             return issue_exec_credential(options, alone=not (given or oidc or merge))
         if not given and not oidc:

@@ -8,10 +8,10 @@ from typing import Annotated
 import typer
 
 from sloth import __version__
+from sloth.build_commit import find_commit
 from sloth.cli.kube import typer_command as kube
 from sloth.cli.lazy_groups import add_lazy_group
-from sloth.cli.root import Root
-from sloth.commit import find_commit
+from sloth.cli.root_command import Root
 from sloth.model.commands import GROUPS
 from sloth.model.options import Options
 from sloth.operations.health import command as health

@@ -8,7 +8,7 @@ from importlib.util import find_spec
 
 import typer
 
-from sloth.cli.scope import Context, Kubeconfig, Namespace, choose_cluster
+from sloth.cli.cluster_selection import Context, Kubeconfig, Namespace, choose_cluster
 from sloth.model.options import Options, Outcome
 from sloth.model.user import User
 from sloth.runtime.command import subcommand

@@ -15,8 +15,8 @@ def run() -> None:
     from sloth.model.maintenance import RUN_FOLDER
     from sloth.node_setup.maintenance.steps import HOME, SECRETS
     from sloth.node_setup.state_copy import FOLDER
-    from sloth.operations.maintain.failed_start import record_successful_start, report_failed_start
-    from sloth.runtime.maintenance.workplace import enter_node_workspace
+    from sloth.operations.maintenance.failed_start import record_successful_start, report_failed_start
+    from sloth.runtime.maintenance.node_workspace import enter_node_workspace
 
     try:
         entered = enter_node_workspace(Path(FOLDER), Path(SECRETS), Path(RUN_FOLDER))
@@ -28,7 +28,7 @@ def run() -> None:
     options, loaded = entered
     record_successful_start(Path(HOME), loaded)
     if "workers" in loaded.spec.self_heal:
-        from sloth.operations.autoscaler.recorded import ensure_pulumi_installed
+        from sloth.operations.autoscaler.applied_state import ensure_pulumi_installed
 
         try:
             ensure_pulumi_installed(loaded)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from sloth.errors import UsageError
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.install_hints import suggest_extra_install
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
@@ -75,7 +75,7 @@ def _query_account_offer(plugin: Provider, options: Options) -> dict[str, Any]:
     """Query the cloud for what an account can use. The account is the spec's, or else that of the environment's credentials."""
     from sloth.contracts.cloud import Cloud
     from sloth.model.spec import ClusterSpec
-    from sloth.runtime.cloud_engine import query_catalogue
+    from sloth.runtime.pulumi import query_catalogue
     from sloth.runtime.spec import load
 
     if not isinstance(plugin, Cloud):
@@ -127,7 +127,7 @@ def summarize_provider(plugin: Provider) -> dict[str, Any]:
 
 def describe_provider(plugin: Provider) -> dict[str, Any]:
     """Return a provider's summary together with its credentials, options and an example spec."""
-    from sloth.config.assemble import assemble_schema, pool_schema, provider_pool_fields, resolve_ref
+    from sloth.config.schema_assembly import assemble_schema, pool_schema, provider_pool_fields, resolve_ref
     from sloth.contracts.cloud import Cloud
 
     document = assemble_schema((plugin.name,), ())

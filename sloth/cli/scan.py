@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 
 import typer
 
-from sloth.cli.scope import Context, Kubeconfig
+from sloth.cli.cluster_selection import Context, Kubeconfig
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 from sloth.runtime.flags import output_format_flag
@@ -48,8 +48,8 @@ def register(app: typer.Typer) -> None:
         form: Form = "",
     ) -> Outcome:
         """Check CIS controls, Pod Security, roles, open ports, versions and vulnerabilities. Changes nothing."""
+        from sloth.cli.cluster_selection import choose_cluster
         from sloth.cli.scan_output import Sources, run_scan
-        from sloth.cli.scope import choose_cluster
 
         sources = Sources(osv, trivy or (), exceptions)
         return run_scan(choose_cluster(options, context, kubeconfig), sources, form, None if fail_on == "never" else fail_on)

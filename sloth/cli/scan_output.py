@@ -11,16 +11,16 @@ from pathlib import Path
 from typing import NamedTuple
 
 from sloth.assistant.scan import read_scan_settings, run_security_scan
-from sloth.cli.scope import run_in_cluster
+from sloth.cli.cluster_selection import run_in_cluster
 from sloth.errors import UsageError
+from sloth.fleet.cluster_sources import Source
 from sloth.fleet.scope import Scope
-from sloth.fleet.sources import Source
 from sloth.model.options import Options, Outcome
 from sloth.model.spec import ScanSpec
 from sloth.operations.scan.actions import Settings, choose_exit_code
 from sloth.operations.scan.inputs import read_exceptions, read_trivy_file
 from sloth.operations.scan.sarif import build_sarif
-from sloth.operations.scan.text import format_markdown, format_text
+from sloth.operations.scan.text_report import format_markdown, format_text
 from sloth.runtime.spec import load
 from sloth.security.finding import ScanReport, Severity
 

@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.managed.refusals import NO_SHELL
+from sloth.managed.unsupported_commands import NO_SHELL
 from sloth.model.command_needs import INDEPENDENT, Command
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
@@ -34,7 +34,7 @@ def register(app: typer.Typer) -> None:
 
 def open_shell(options: Options, name: str, command: list[str]) -> Outcome:
     """Open a shell or run `command` on the node `name`. The outcome has the remote exit code. Raises SlothError."""
-    from sloth.phases.survey import Survey
+    from sloth.phases.find_machines import Survey
     from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
     from sloth.runtime.context import run_context
     from sloth.ssh.interactive import Streams

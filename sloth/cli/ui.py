@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import typer
 from typer.main import get_group
 
-from sloth.cli.ui_extra import require_web_extra
+from sloth.cli.ui_dependencies import require_web_extra
 from sloth.model.options import Options, Outcome
 from sloth.model.user import PROCESS, User
 from sloth.runtime.command import ClusterCommand, subcommand
@@ -47,9 +47,9 @@ class _CommandWithGroups(ClusterCommand):
 
     @cached_property
     def commands(self) -> Mapping[str, Any]:
-        from sloth.cli import ui_logins
+        from sloth.cli import ui_account_commands
 
-        return get_group(ui_logins.build_command_groups()).commands
+        return get_group(ui_account_commands.build_command_groups()).commands
 
     def make_context(self, info_name: str | None, args: list[str], parent: Any = None, **extra: Any) -> Any:
         if args and args[0] in self.commands:
@@ -80,7 +80,7 @@ def register(app: typer.Typer) -> None:
         """Open all clusters in the browser, and serve the HTTP API."""
         require_web_extra()
         from sloth.cli.ui_start import serve_ui
-        from sloth.web.serve import TeamSettings
+        from sloth.web.startup import TeamSettings
 
         PROCESS.user = User()  # a request must not wait for an answer in the server's terminal
         team = TeamSettings(listen, url, not no_tls, certificate, key, tuple(share or ()), oidc)

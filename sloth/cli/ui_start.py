@@ -9,12 +9,12 @@ from dataclasses import asdict, replace
 
 from sloth.cli.browser import open_browser
 from sloth.errors import UsageError
+from sloth.model.guessable_secrets import work_for_owner
 from sloth.model.options import Options, Outcome
 from sloth.model.redaction import redact
-from sloth.model.secret_guesses import work_for_owner
 from sloth.runtime.run_command import show_outcome
 from sloth.runtime.spec import load
-from sloth.web.serve import StartupInfo, TeamSettings, serve_owner, serve_team
+from sloth.web.startup import StartupInfo, TeamSettings, serve_owner, serve_team
 
 
 def serve_ui(options: Options, team: TeamSettings, *, demo: bool, port: int | None, browser: bool, read_only: bool) -> None:
@@ -22,7 +22,7 @@ def serve_ui(options: Options, team: TeamSettings, *, demo: bool, port: int | No
     _check_options(options, team, demo=demo, port=port)
     cluster = options.cluster
     if options.files or options.env:
-        from sloth.runtime.second_spec import remember_unapplied_spec  # loads the engine
+        from sloth.runtime.spec_conflicts import remember_unapplied_spec  # loads the engine
 
         loaded = load(options)
         cluster = loaded.spec.name

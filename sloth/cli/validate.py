@@ -5,7 +5,7 @@ from __future__ import annotations
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 from sloth.runtime.command import SpecFile, subcommand, take_spec_argument
 
 
@@ -16,12 +16,12 @@ def register(app: typer.Typer) -> None:
     def validate(options: Options, file: SpecFile = None) -> Outcome:
         """Check the cluster spec and report all problems."""
         from sloth import registry
-        from sloth.catalogue.notices import list_addon_warnings
+        from sloth.addon_manager.spec_warnings import list_addon_warnings
         from sloth.config.default_addons import with_defaults
         from sloth.config.rules.maintenance import warn_of_ineffective_fields
         from sloth.contracts.cloud_spec import CloudSpec
         from sloth.runtime.addon_paths import require_addon_paths
-        from sloth.runtime.kept_version import untested_warnings
+        from sloth.runtime.kubernetes_version import untested_warnings
         from sloth.runtime.spec import list_installed_addons, load, peek_local_record
         from sloth.versions.removed_settings import find_removed_settings
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from sloth.clouds.places import Placement, image_key, images_for_architecture
+from sloth.clouds.pool_matching import Placement, image_key, images_for_architecture
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import Catalogue
 from sloth.model.spec import ClusterSpec

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from itertools import product
 from math import inf
 
-from sloth.clouds.places import Placement, PoolRequest
+from sloth.clouds.pool_matching import Placement, PoolRequest
 from sloth.contracts.cloud_spec import words
-from sloth.model.bill import BillItem
 from sloth.model.cloud import Catalogue, Size
-from sloth.model.host_needs import get_host_needs
+from sloth.model.cost_estimate import BillItem
+from sloth.model.host_requirements import get_host_needs
 from sloth.model.money import Money, parse_money
 from sloth.model.spec import ClusterSpec
 

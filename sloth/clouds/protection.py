@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from sloth.errors import UsageError
 from sloth.model.cloud import Found
 from sloth.model.spec import ClusterSpec
-from sloth.model.words import format_short_list
+from sloth.model.text_formatting import format_short_list
 
 
 def refuse_if_protected(spec: ClusterSpec, consequence: str, *, code: str = "usage/protected") -> None:

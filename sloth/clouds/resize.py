@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from sloth.clouds.places import FIRST_PRICE, Placement
+from sloth.clouds.pool_matching import FIRST_PRICE, Placement
 from sloth.contracts.cloud import Cloud
-from sloth.model.sizes import (
+from sloth.model.disk_sizes import (
     DISK,
     SYSTEM_DISK,
     MeasuredSizes,

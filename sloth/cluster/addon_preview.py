@@ -12,11 +12,11 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from sloth.catalogue.choice import SelectedAddon, chosen
-from sloth.catalogue.hooks import list_hook_events
-from sloth.catalogue.installation import has_inline_secrets
-from sloth.catalogue.placement import name_of
-from sloth.catalogue.source import Fetcher, Object
+from sloth.addon_manager.hooks import list_hook_events
+from sloth.addon_manager.installation import has_inline_secrets
+from sloth.addon_manager.object_lookup import name_of
+from sloth.addon_manager.selection import SelectedAddon, chosen
+from sloth.addon_manager.source import Fetcher, Object
 from sloth.errors import ConfigError, CredentialsError, KubernetesError, MachinesError
 from sloth.model.addon_plan import AddonPlan, ObjectChange
 from sloth.model.cluster import Cluster

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from sloth.cluster.release import CloudResources, FindCloudResources, Release
-from sloth.managed.cloud import DeleteCluster
+from sloth.cluster.controller_resources import CloudResources, FindCloudResources, Release
+from sloth.managed.cluster_phases import DeleteCluster
 from sloth.model.phase import Phase
-from sloth.phases.clean import CleanedHost, CleanHosts
 from sloth.phases.connect import Connect
+from sloth.phases.dependencies import Tools
 from sloth.phases.destroy import Destroy
-from sloth.phases.dns import DeleteDns
+from sloth.phases.discovery import api_phases
+from sloth.phases.find_machines import Survey
+from sloth.phases.hosts.uninstall import CleanedHost, CleanHosts
 from sloth.phases.invitations import ReadInvitationCalls
-from sloth.phases.looks import api_phases
-from sloth.phases.survey import Survey
-from sloth.phases.tools import Tools
+from sloth.phases.machines.dns import DeleteDns
 
 
 def list_resource_search_phases(tools: Tools, drivers: tuple[str, ...], report: Callable[[CloudResources], None]) -> list[Phase]:

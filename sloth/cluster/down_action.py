@@ -11,16 +11,16 @@ from typing import Any
 
 from sloth import registry
 from sloth.backup.catalogue import describe_remaining_backups
-from sloth.backup.record import get_unfinished_restore, record_after_delete
+from sloth.backup.state_entries import get_unfinished_restore, record_after_delete
 from sloth.backup.volumes import list_kept_volumes
 from sloth.clouds.protection import refuse_protected_resources
+from sloth.cluster.controller_resources import CloudResources
 from sloth.cluster.down import list_down_phases, list_resource_search_phases
-from sloth.cluster.down_report import Accounts
-from sloth.cluster.imported import describe_unrecorded_nodes, refuse_unrecorded_nodes
-from sloth.cluster.node_data import announce_node_data, describe_node_data
-from sloth.cluster.release import CloudResources
+from sloth.cluster.down_accounts import Accounts
+from sloth.cluster.host_data_loss import announce_node_data, describe_node_data
+from sloth.cluster.imported_state import describe_unrecorded_nodes, refuse_unrecorded_nodes
+from sloth.cluster.markdown_summary import down_lines
 from sloth.cluster.snapshots import FindSnapshots, Snapshot
-from sloth.cluster.summary import down_lines
 from sloth.cluster.summary_file import Page, write_summary
 from sloth.cluster.volume_loss import Loss, find_volume_loss, with_pending_volume_backups
 from sloth.contracts.cloud import Cloud
@@ -28,28 +28,28 @@ from sloth.contracts.ownership import KnowsOwners
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StateError, UsageError, flat
 from sloth.files.paths import cluster_dir
 from sloth.hints import replace_plain_up
-from sloth.managed.cloud import FindCluster
+from sloth.managed.cluster_phases import FindCluster
 from sloth.managed.layout import find_service_and_cloud, read_layout
 from sloth.model.command_needs import INDEPENDENT, Command
+from sloth.model.created_resources import read_created_resources
 from sloth.model.options import Options, Outcome
-from sloth.model.originals import read_created_resources
 from sloth.model.ownership import Owners, may_serve_others
 from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.volume import Volume
-from sloth.phases.clean import CleanedHost, FindPackages, select_deletable_folders
-from sloth.phases.crossplane_guard import ADDON, IN_USE, CrossplaneGuard
-from sloth.phases.looks import connect_phases
-from sloth.phases.survey import list_provider_names
+from sloth.phases.addons.crossplane_guard import ADDON, IN_USE, CrossplaneGuard
+from sloth.phases.discovery import connect_phases
+from sloth.phases.find_machines import list_provider_names
+from sloth.phases.hosts.uninstall import CleanedHost, FindPackages, select_deletable_folders
 from sloth.runtime.backup_files import KeptVolumeBackups
 from sloth.runtime.confirmation import confirm_deletion
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.kubeconfig_remove import clear_merge_history, list_merged_files, remove_cluster
-from sloth.runtime.second_spec import enforce_protection
 from sloth.runtime.spec import data_root, load_selected_spec
-from sloth.runtime.sync.server_pins import remove_cluster_pin
+from sloth.runtime.spec_conflicts import enforce_protection
+from sloth.runtime.state_sync.control_plane_pins import remove_cluster_pin
 
 _NO_RECORD = "there is no state of it here; operators share it with --state"
 _NO_STATE_WARNING = "There is no state of this cluster here, so it may be somebody else's. Its DNS name, if it has one, stays."

@@ -9,7 +9,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import SummaryFile, subcommand
-from sloth.runtime.destructive import refuse_summary_in_dry_run, run_destructive
+from sloth.runtime.destructive_commands import refuse_summary_in_dry_run, run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, yes_flag
 
 Yes = Annotated[bool, yes_flag("Do not ask for the cluster's name.")]

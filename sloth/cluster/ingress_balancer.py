@@ -11,20 +11,20 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from sloth.applications.domain import TRAEFIK
-from sloth.catalogue.clouds import BALANCERS, list_providers_with_addon
-from sloth.catalogue.folder import load_addon_for_spec
-from sloth.catalogue.ingress import list_ingress_with_balancer
+from sloth.addon_manager.clouds import BALANCERS, list_providers_with_addon
+from sloth.addon_manager.definition import load_addon_for_spec
+from sloth.addon_manager.ingress import list_ingress_with_balancer
+from sloth.applications.ingress import TRAEFIK
 from sloth.errors import KubernetesError, SlothError
-from sloth.health.pods import NAMESPACE
+from sloth.health.system_pods import NAMESPACE
 from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import list_addresses
 from sloth.kube.workloads.load_balancers import FAILED, MissingAddress, explain_missing_address
 from sloth.model.cluster import Cluster
-from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun, Say
 from sloth.model.program_output import quote_output
-from sloth.phases.server import build_api_request, find_working_server
+from sloth.model.timeout_factor import stretched
+from sloth.phases.find_server import build_api_request, find_working_server
 from sloth.runtime.applications import choose_connect_phase, query_api
 from sloth.runtime.context import RunContext
 

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 
 from sloth.backup.catalogue import mark, open_backup_location, require_mounted
 from sloth.backup.keys import generate_backup_keys
+from sloth.backup.location import BackupLocation
 from sloth.backup.node_files import install_age_and_zstd, install_jq
 from sloth.backup.node_transfer import require_volume_unmounted
-from sloth.backup.place import BackupLocation
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import Keys, get_current_keys
+from sloth.backup.state_entries import Keys, get_current_keys
+from sloth.backup.storage import DirectoryLocation
 from sloth.backup.volumes import (
     MAX_GIB,
     KeptVolume,
@@ -35,12 +35,12 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Result, run_step, run_steps, script_from_steps
 from sloth.model.volume import Volume, VolumeCopy
+from sloth.phases.discovery import connect_phases, find_server_phases
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.kept_volumes import build_missing_backup_error
-from sloth.phases.looks import connect_phases, find_server_phases
+from sloth.phases.find_server import require_working_server
 from sloth.phases.plan import plan_node_changes
-from sloth.phases.server import require_working_server
-from sloth.runtime.volume_copies import verify_copy
+from sloth.phases.volumes.kept_volumes import build_missing_backup_error
+from sloth.runtime.volume_backups import verify_copy
 
 if TYPE_CHECKING:
     from sloth.contracts.distribution import Distribution
@@ -154,7 +154,7 @@ def _open_backup_location(context: RunContext) -> BackupLocation:
 
 
 def _back_up_volume(context: RunContext, volume: Volume, keys: Keys, location: BackupLocation) -> VolumeCopy:
-    from sloth.runtime.volume_job import back_up_volume  # imported late because it loads the SSH library
+    from sloth.runtime.volume_backup_job import back_up_volume  # imported late because it loads the SSH library
 
     _require_unused(context, volume)
     copy = back_up_volume(context, volume, location, keys)

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from sloth.model.phase import Phase
+from sloth.phases.cluster_links import ReadLinks
 from sloth.phases.connect import Connect
+from sloth.phases.dependencies import Tools
 from sloth.phases.inspect import Inspect
 from sloth.phases.invitations import ReadInvitationCalls
 from sloth.phases.leases import Leases
-from sloth.phases.links import ReadLinks
-from sloth.phases.machines import Machines
-from sloth.phases.maintenance import CheckMaintenance
-from sloth.phases.preflight import Preflight
-from sloth.phases.tools import Tools
+from sloth.phases.machines.create import Machines
+from sloth.phases.machines.preflight import Preflight
+from sloth.phases.maintenance.install import CheckMaintenance
 
 
 def login_phases(tools: Tools, *, restores: bool = False) -> list[Phase]:

@@ -11,7 +11,7 @@ from sloth.model.managed import POOL_LABEL
 from sloth.model.outage import Join, Leave, NodeStep, Outages, list_rolling_steps
 from sloth.model.plan import SERVER
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, format_taint
+from sloth.node_setup.node_settings import CONTROL_PLANE_TAINT, format_taint
 from sloth.phases.host_setup import SetUpMembers
 from sloth.runtime.outages import predict_outages
 

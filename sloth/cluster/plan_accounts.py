@@ -6,7 +6,7 @@ from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.model.cluster import Cluster
 from sloth.model.up_plan import PlannedAccount
-from sloth.phases.survey import list_provider_names
+from sloth.phases.find_machines import list_provider_names
 
 
 def list_accounts(before: Cluster, after: Cluster) -> list[PlannedAccount]:

@@ -18,11 +18,11 @@ from typing import Any
 from sloth import __version__
 from sloth.config.file_kind import advise_other_path
 from sloth.errors import ConfigError, StateError, UsageError
-from sloth.files.durable import create_file, replace_file
+from sloth.files.atomic_write import create_file, replace_file
 from sloth.model.options import YAML_SUFFIXES
 from sloth.model.plan import SavedPlan
 from sloth.model.secret import mask
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 KIND = "sloth plan"
 _MAX_BYTES = 256 * 1024 * 1024

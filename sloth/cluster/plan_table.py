@@ -11,9 +11,9 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from sloth.catalogue.folder import UNVERSIONED
-from sloth.cluster import plan_screen
-from sloth.cluster.plan_screen import (
+from sloth.addon_manager.definition import UNVERSIONED
+from sloth.cluster import plan_overview
+from sloth.cluster.plan_overview import (
     BOOKKEEPING,
     DESTRUCTIVE_ACTIONS,
     Line,
@@ -28,12 +28,12 @@ from sloth.model.kept_address import KEPT_ADDRESS
 from sloth.model.options import Options
 from sloth.model.outage import Outages
 from sloth.model.plan import SERVER, MachineChange
+from sloth.model.text_formatting import format_short_list, pluralize
 from sloth.model.up_plan import Counts, ManagedPlan, NodeChange, PlannedStep, RestoredVolume, UpPlan
 from sloth.model.volume import REBUILT, Volume
-from sloth.model.words import format_short_list, pluralize
-from sloth.phases.volume_guard import describe_data_recovery
+from sloth.phases.volumes.guard import describe_data_recovery
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.sentences import print_sentences
+from sloth.terminal.word_wrap import print_sentences
 
 STEPS_IN_FULL = 60  # in lines; for a longer plan, only the number of steps is shown
 _MAX_LISTED_PEERS = 10  # the maximum number of new nodes whose addresses are listed individually
@@ -70,14 +70,14 @@ def print_plan(data: UpPlan, options: Options) -> None:
 
 def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "sloth up") -> None:
     """Print a plan on this console. `full` lists every step, and `up` is the command that applies a saved plan."""
-    lines = plan_screen.list_change_lines(data)
-    print_sentences(console, Text(plan_screen.describe_heading(data), style="bold" if lines else ""))
+    lines = plan_overview.list_change_lines(data)
+    print_sentences(console, Text(plan_overview.describe_heading(data), style="bold" if lines else ""))
     if full:
         _show_table(data, console)
     else:
         _show_lines(lines, console)
-    _show_sentence(plan_screen.describe_edited_fields(data), console)
-    _show_sentence(plan_screen.describe_joining_hosts(data), console)
+    _show_sentence(plan_overview.describe_edited_fields(data), console)
+    _show_sentence(plan_overview.describe_joining_hosts(data), console)
     for sentence in (str(data.bill or ""), *data.background.autoscaling, *data.background.dependencies):
         _show_sentence(sentence, console)
     if full or data.machines or data.saved or data.background.is_new:
@@ -255,7 +255,7 @@ def _machine_rows(changes: Iterable[MachineChange]) -> Iterator[Row]:
     for x in sorted(changes, key=lambda x: list(_MARKS)[::-1].index(x.action)):
         what = f"{x.action} {'machine' if x.kind == SERVER else x.kind}"
         name = "" if x.kind == SERVER and x.name in (x.node, "") else x.name
-        detail = plan_screen.describe_kept_address(x) if x.kind == KEPT_ADDRESS else x.detail
+        detail = plan_overview.describe_kept_address(x) if x.kind == KEPT_ADDRESS else x.detail
         key = (x.action, what, x.provider, detail, ", ".join(x.cause), "" if x.node else name)
         folded.setdefault(key, []).append(x.node)
     for (action, what, provider, detail, cause, name), nodes in folded.items():

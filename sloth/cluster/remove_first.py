@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Phase, PhaseRun
-from sloth.phases.dns import Dns
-from sloth.phases.looks import find_server_phases
-from sloth.phases.remove_nodes import RemoveNodes
-from sloth.phases.tools import Tools
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import find_server_phases
+from sloth.phases.machines.dns import Dns
+from sloth.phases.nodes.remove import RemoveNodes
 
 
 def list_removal_phases(tools: Tools) -> list[Phase]:

@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.snapshot_job import CLASS, NAME_ENDING
+from sloth.addon_manager.snapshot_job import CLASS, NAME_ENDING
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.server import build_api_request
+from sloth.phases.find_server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client

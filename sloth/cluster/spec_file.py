@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from sloth.errors import ConfigError
-from sloth.files.durable import rewrite_file
+from sloth.files.atomic_write import rewrite_file
 
 DRAFT = "SLOTH_SPEC_DRAFT"  # the path of a JSON file that maps the spec's file names to Base64-encoded contents
 

@@ -28,8 +28,8 @@ def write_summary(path: Path | None, verb: str) -> Iterator[Page]:
     if path is None:
         yield page
         return
-    from sloth.cluster.summary import failure_lines
-    from sloth.runtime.report import as_failure
+    from sloth.cluster.markdown_summary import failure_lines
+    from sloth.runtime.error_report import as_failure
 
     started = time.monotonic()
     _append(path, "")
@@ -47,7 +47,7 @@ def write_summary(path: Path | None, verb: str) -> Iterator[Page]:
 
 
 def _append_summary(path: Path, verb: str, page: Page, lines: Sequence[str], *, ok: bool, started: float) -> None:
-    from sloth.cluster.summary import render_summary
+    from sloth.cluster.markdown_summary import render_summary
     from sloth.terminal.progress import format_duration
 
     took = format_duration(time.monotonic() - started)

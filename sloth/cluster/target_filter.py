@@ -16,17 +16,17 @@ from sloth.model.facts import Untouched
 from sloth.model.node import Lease, Machine
 from sloth.model.phase import MakeMachines, Phase, PhaseRequest, PhaseRun, SurveyMachines, Together
 from sloth.model.plan import Plan
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 from sloth.phases.connect import Connect
-from sloth.phases.encryption import EncryptionKey, EncryptSecrets
-from sloth.phases.harden import Harden
 from sloth.phases.inspect import Inspect
-from sloth.phases.machines import Machines
-from sloth.phases.mesh import Mesh
-from sloth.phases.old_nodes import RetireOldNodes
+from sloth.phases.kubernetes.encryption import EncryptionKey, EncryptSecrets
+from sloth.phases.kubernetes.harden import Harden
+from sloth.phases.kubernetes.settings import Settings
+from sloth.phases.machines.create import Machines
+from sloth.phases.mesh.configure import Mesh
+from sloth.phases.nodes.old_nodes import RetireOldNodes
 from sloth.phases.plan import with_removal_order
 from sloth.phases.prepare import Prepare
-from sloth.phases.settings import Settings
 from sloth.phases.virtual_ip_check import read_virtual_ip_facts
 
 # Phases whose work on a node affects only that node.

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.cluster.refresh.questions import read_peers
+from sloth.cluster.refresh.queries import read_peers
 from sloth.errors import StateError
 from sloth.model.cluster import Cluster
-from sloth.model.gone_node import REFRESH
+from sloth.model.lost_node_hints import REFRESH
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.words import format_short_list
-from sloth.phases.mesh import build_mesh_view, is_mesh_current
+from sloth.model.text_formatting import format_short_list
+from sloth.phases.mesh.configure import build_mesh_view, is_mesh_current
 
 
 @dataclass(frozen=True)

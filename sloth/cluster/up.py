@@ -8,44 +8,44 @@ run is resumed by the next run. Restores use the same lists of phases, so a new 
 from __future__ import annotations
 
 from sloth.cluster.login_phases import machine_phases, maintenance_check_phases
+from sloth.cluster.node_versions import SelectNodeVersions
 from sloth.cluster.unrecorded_nodes import RefuseUnrecordedNodes
-from sloth.cluster.versions import SelectNodeVersions
 from sloth.model.phase import Phase
-from sloth.phases.addons import PrefetchAddons, addon_phases
-from sloth.phases.backup_schedule import BackupSchedule, FirstBackup
-from sloth.phases.catch_up import AdmitReturned, CatchUp
-from sloth.phases.control_plane import ControlPlane
-from sloth.phases.dns import Dns
-from sloth.phases.due_certificates import RenewDueCertificates
-from sloth.phases.encryption import EncryptionKey, EncryptSecrets
-from sloth.phases.every_node import RequireEveryNode
-from sloth.phases.file_systems import GrowFileSystems
-from sloth.phases.harden import Harden
+from sloth.phases.addons.apply import PrefetchAddons, addon_phases
+from sloth.phases.addons.start import StartAddons
+from sloth.phases.backup.schedule import BackupSchedule, FirstBackup
+from sloth.phases.certificates.renew import RenewDueCertificates
+from sloth.phases.cluster_links import ConfigureLinkDns, SetUpLinksAndClients
+from sloth.phases.dependencies import Tools
 from sloth.phases.host_setup import SetUpMembers, SetUpNewHosts
+from sloth.phases.hosts.loaded_images import LoadedImages
+from sloth.phases.hosts.unpin_images import UnpinImages
 from sloth.phases.invitations import CloseInvitations
-from sloth.phases.kept_volumes import RestoreKeptVolumes
-from sloth.phases.kubeconfig import Kubeconfig
-from sloth.phases.latency import Latency
-from sloth.phases.links import ConfigureLinkDns, SetUpLinksAndClients
-from sloth.phases.loaded_images import LoadedImages
-from sloth.phases.maintenance import InstallMaintenance
-from sloth.phases.mesh import Mesh
+from sloth.phases.kubernetes.await_ready import ClusterServices
+from sloth.phases.kubernetes.control_plane import ControlPlane
+from sloth.phases.kubernetes.encryption import EncryptionKey, EncryptSecrets
+from sloth.phases.kubernetes.harden import Harden
+from sloth.phases.kubernetes.kubeconfig import Kubeconfig
+from sloth.phases.kubernetes.node_services import KubeProxy, WorkerSettings
+from sloth.phases.kubernetes.pod_network import PodNetwork
+from sloth.phases.kubernetes.register_nodes import RegisterNodes
+from sloth.phases.kubernetes.settings import Settings
+from sloth.phases.kubernetes.virtual_ip import VirtualIp
+from sloth.phases.kubernetes.workers import Workers
+from sloth.phases.machines.dns import Dns
+from sloth.phases.machines.file_systems import GrowFileSystems
+from sloth.phases.maintenance.install import InstallMaintenance
+from sloth.phases.mesh.configure import Mesh
+from sloth.phases.mesh.latency import Latency
 from sloth.phases.migrate_nodes import MigrateNodes
-from sloth.phases.node_services import KubeProxy, WorkerSettings
-from sloth.phases.old_nodes import KeepOldNodes, RetireOldNodes
-from sloth.phases.pod_network import PodNetwork
+from sloth.phases.nodes.catch_up import AdmitReturned, CatchUp
+from sloth.phases.nodes.old_nodes import KeepOldNodes, RetireOldNodes
+from sloth.phases.nodes.remove import RemoveNodes
 from sloth.phases.prepare import Prepare
-from sloth.phases.register_nodes import RegisterNodes
-from sloth.phases.remove_nodes import RemoveNodes
-from sloth.phases.settings import Settings
-from sloth.phases.settle import ClusterServices
-from sloth.phases.start_addons import StartAddons
-from sloth.phases.tools import Tools
-from sloth.phases.unpin_images import UnpinImages
-from sloth.phases.virtual_ip import VirtualIp
+from sloth.phases.require_all_nodes import RequireEveryNode
 from sloth.phases.virtual_ip_check import CheckVirtualIp
-from sloth.phases.volume_exchange import HoldVolumes
-from sloth.phases.workers import Workers
+from sloth.phases.volumes.exchange import HoldVolumes
+from sloth.phases.volumes.kept_volumes import RestoreKeptVolumes
 
 
 def list_up_phases(tools: Tools) -> list[Phase]:

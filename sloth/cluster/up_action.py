@@ -8,28 +8,28 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.ingress import list_ingress_with_balancer
+from sloth.addon_manager.ingress import list_ingress_with_balancer
 from sloth.cluster.change.request import UP, Request
 from sloth.cluster.change.result import Result
+from sloth.cluster.change.result_text import describe_result
 from sloth.cluster.change.run import change_nodes
 from sloth.cluster.change.spec_edit import with_spec_edit
-from sloth.cluster.change.view import describe_result
-from sloth.cluster.consent import Consent
-from sloth.cluster.open_change import allow_own_address, open_change_context
+from sloth.cluster.change_context import allow_own_address, open_change_context
+from sloth.cluster.data_loss_consent import Consent
 from sloth.cluster.summary_file import write_summary
 from sloth.config.load import Loaded
-from sloth.managed.refusals import NO_REMOVE_FIRST, refuse_managed
+from sloth.managed.unsupported_commands import NO_REMOVE_FIRST, refuse_managed
 from sloth.manifests.plan_secrets import PlanSecrets
-from sloth.model.goal import format_command_key
 from sloth.model.options import Options, Outcome
+from sloth.model.pending_change import format_command_key
 from sloth.runtime.applied_spec import is_replaced_reference
 from sloth.runtime.lock_retry import require_unlocked, retry_while_locked
-from sloth.runtime.second_spec import check_spec_location
 from sloth.runtime.spec import load, peek_record
+from sloth.runtime.spec_conflicts import check_spec_location
 from sloth.runtime.state_move import offer_state_move
 
 if TYPE_CHECKING:
-    from sloth.cluster.rehearsal import DryRunResult
+    from sloth.cluster.dry_run import DryRunResult
     from sloth.runtime.context import RunContext
 
 
@@ -65,7 +65,7 @@ def bring_up(
         result = retry_while_locked(options, change)  # retry inside the summary, which then reports only one attempt
         outcome = describe_result(options, result)
         if summary:  # import only when needed, because the table code is slow to load
-            from sloth.cluster.summary import up_lines, volume_lines
+            from sloth.cluster.markdown_summary import up_lines, volume_lines
 
             page.failure = outcome.failure
             page.lines = [*up_lines(result.data, result.nodes, result.cluster.silent), *volume_lines(result.volumes)]
@@ -83,7 +83,7 @@ def _check_and_run_change(options: Options, loaded: Loaded, request: Request, co
         request = replace(request, targets=checked.plan.targets, silent=checked.cluster.silent, as_planned=plan is not None)
     with open_change_context(options, loaded, request) as context:
         if checked and checked.saved:
-            from sloth.cluster.rehearsal import require_same_revision
+            from sloth.cluster.dry_run import require_same_revision
 
             require_same_revision(checked, replace(context.record, revision=context.first_revision))
             context.fetcher.require(checked.fetcher)
@@ -100,7 +100,7 @@ def check_sites(context: RunContext, result: Result, *, waits: bool) -> Result:
     has_sites = any(entry.enabled and entry.has_domain for entry in spec.addons)
     if not (has_sites or list_ingress_with_balancer(spec)):
         return result
-    from sloth.cluster.change.sites import check_sites_after_up  # imported late because it loads the Kubernetes client
+    from sloth.cluster.change.site_checks import check_sites_after_up  # imported late because it loads the Kubernetes client
 
     return check_sites_after_up(context, result, waits=waits)
 
@@ -108,7 +108,9 @@ def check_sites(context: RunContext, result: Result, *, waits: bool) -> Result:
 def _with_dependencies(context: RunContext, result: Result) -> Result:
     if context.options.dry_run is not None or not any(entry.use for entry in result.cluster.spec.addons):
         return result
-    from sloth.runtime.dependencies import list_dependency_lines  # imported late because it loads the Kubernetes client
+    from sloth.runtime.application_dependencies import (
+        list_dependency_lines,
+    )  # imported late because it loads the Kubernetes client
 
     resolved = {site.name: site.resolved for site in result.sites}
     return replace(result, dependencies=list_dependency_lines(context, result.cluster, resolved=resolved))
@@ -118,7 +120,7 @@ def _verify_by_dry_run(options: Options, loaded: Loaded, plan: Path | None, targ
     """Use a dry run to reject an outdated saved plan, or targets that need changes on other nodes. Raises SlothError."""
     if plan is None and not targets:
         return None
-    from sloth.cluster.rehearsal import dry_run_up, verify_saved_plan
+    from sloth.cluster.dry_run import dry_run_up, verify_saved_plan
 
     if plan is not None:
         from sloth.cluster.plan_file import load as load_plan

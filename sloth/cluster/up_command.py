@@ -14,7 +14,7 @@ import typer
 from sloth.errors import StateError, UsageError
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
 from sloth.runtime.command import SummaryFile, subcommand, take_spec_argument
-from sloth.runtime.destructive import refuse_summary_in_dry_run, run_destructive
+from sloth.runtime.destructive_commands import refuse_summary_in_dry_run, run_destructive
 from sloth.runtime.flags import AllowDataLoss, RestoredSecrets, Targets, dry_run_flag, yes_flag
 
 PlanFile = Annotated[
@@ -87,7 +87,7 @@ def register(app: typer.Typer) -> None:
             summary=summary,
         )
         if trust_import:
-            from sloth.cluster.imported import accept_import
+            from sloth.cluster.imported_state import accept_import
 
             accept_import(options, replace or ())
         try:

@@ -6,21 +6,25 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from sloth.backup.disk_notes import list_recorded_stray_dirs
+from sloth.addon_manager.data_loss_consent import (
+    build_data_loss_error,
+    describe_losses,
+    needs_allow_data_loss,
+    select_losses_needing_consent,
+)
+from sloth.backup.node_disk_state import list_recorded_stray_dirs
 from sloth.backup.volumes import list_kept_volumes
-from sloth.catalogue.consent import build_data_loss_error, describe_losses, needs_allow_data_loss, select_losses_needing_consent
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.addon_plan import AddonLosses
 from sloth.model.outage import NO_CONTROLLER, Downtime, Outages, describe_lost_volume
 from sloth.model.plan import Plan
 from sloth.model.record import Record
+from sloth.model.text_formatting import format_timestamp
 from sloth.model.volume import REBUILT, Volume
-from sloth.model.volume_view import NEEDS_KEY, Sources, VolumeView, describe_recreated_claim
-from sloth.model.words import format_timestamp
-from sloth.phases.looks import connect_phases, find_server_phases
-from sloth.phases.pool_volumes import describe_pool_volumes
-from sloth.phases.survey import Survey
-from sloth.phases.volume_guard import (
+from sloth.model.volume_status import NEEDS_KEY, Sources, VolumeView, describe_recreated_claim
+from sloth.phases.discovery import connect_phases, find_server_phases
+from sloth.phases.find_machines import Survey
+from sloth.phases.volumes.guard import (
     FindVolumes,
     build_unknown_volumes_error,
     describe_data_recovery,
@@ -28,7 +32,8 @@ from sloth.phases.volume_guard import (
     refuse_loss,
     refuse_unannounced_loss,
 )
-from sloth.runtime.volume_views import list_volume_backups
+from sloth.phases.volumes.pool_volumes import describe_pool_volumes
+from sloth.runtime.volume_inventory import list_volume_backups
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
@@ -110,7 +115,7 @@ def with_volume_moves(context: RunContext, loss: Loss, plans: Sequence[Plan]) ->
     """Reclassify the lost volumes that can be migrated to other nodes during these plans as moving. Raises SlothError."""
     if all(volume.gone or volume.is_stray for volume in loss.volumes):
         return loss
-    from sloth.phases.claims.receivers import PlanMoves  # slow to import
+    from sloth.phases.volumes.migration.move_plan import PlanMoves  # slow to import
 
     include_leaving_hosts(context, [name for volume in loss.volumes for name in volume.nodes])
     planning = PlanMoves(loss.volumes, plans, context.tools.login_for)
@@ -140,7 +145,7 @@ def with_volume_backups(context: RunContext, loss: Loss) -> Loss:
 
 def _with_wal_end(context: RunContext, view: VolumeView) -> VolumeView:
     """Add the time that a restore of this database would reach. If that is unknown, only the volume backup is described."""
-    from sloth.cluster.claims.copies import search_volume_backups  # slow to import
+    from sloth.cluster.volume_restore.backup_choice import search_volume_backups  # slow to import
     from sloth.runtime.backup_location import open_location
 
     if view.lacks_key or view.backup == view.backup_of_former:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.contracts.saves import Saves
+from sloth.contracts.backup_capabilities import Saves
 from sloth.model.backup_settings import CONTROL_PLANE_SCHEDULE, DEFAULT_SCHEDULE, NEVER
 
 

@@ -7,18 +7,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.folder import TEMPLATES
-from sloth.config.assemble import (
-    DEFAULT_PROVIDER,
-    Schema,
-    assemble_schema,
-    read_kubernetes_fields,
-    strip_internal_keywords,
-    version_schema,
-)
-from sloth.config.build import build_cluster_spec
+from sloth.addon_manager.definition import TEMPLATES
+from sloth.config.build_spec import build_cluster_spec
 from sloth.config.defaults import fill_spec_defaults
-from sloth.config.explain import Fault, explain_schema_errors
 from sloth.config.merge import remove_null_keys
 from sloth.config.problem import Finding, combine_problems, sort_problems
 from sloth.config.rules import ALL, MANAGED
@@ -27,9 +18,18 @@ from sloth.config.rules.plugins import drop_reported_findings, run_plugin_checks
 from sloth.config.rules.pools import warn_of_missing_providers
 from sloth.config.rules.secrets import find_literal_secrets, find_masked_values
 from sloth.config.salvage import overlaps_invalid_path, salvage_invalid_spec
-from sloth.config.tolerated import Kept, find_reason_to_tolerate
-from sloth.config.tree import Path, PositionIndex, Tree
-from sloth.config.validator import find_schema_errors as find_faults
+from sloth.config.schema_assembly import (
+    DEFAULT_PROVIDER,
+    Schema,
+    assemble_schema,
+    read_kubernetes_fields,
+    strip_internal_keywords,
+    version_schema,
+)
+from sloth.config.schema_errors import Fault, explain_schema_errors
+from sloth.config.schema_validator import find_schema_errors as find_faults
+from sloth.config.tolerated_findings import Kept, find_reason_to_tolerate
+from sloth.config.yaml_tree import Path, PositionIndex, Tree
 from sloth.model.redaction import register_secrets_for_masking
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import format_minor_version

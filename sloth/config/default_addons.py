@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from sloth.catalogue.choice import list_default_addons
-from sloth.catalogue.folder import load_addon, load_addon_for_spec
-from sloth.catalogue.snapshots import SNAPSHOTS, supports_snapshots
+from sloth.addon_manager.definition import load_addon, load_addon_for_spec
+from sloth.addon_manager.selection import list_default_addons
+from sloth.addon_manager.snapshots import SNAPSHOTS, supports_snapshots
 from sloth.model.autoscaling import AUTOSCALER, is_autoscaler_served_on_nodes
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -20,7 +20,7 @@ def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str,
     nothing in it by itself, except its backups. `pinned`: versions of sloth.lock, for addons that are not installed yet.
     """
     if any(addon_spec.use for addon_spec in spec.addons):
-        from sloth.applications.implied import with_deployed_images, with_site_addons  # slow to import
+        from sloth.applications.implied_settings import with_deployed_images, with_site_addons  # slow to import
 
         spec = with_deployed_images(with_site_addons(spec), record)
     named = {addon_spec.name for addon_spec in spec.addons}

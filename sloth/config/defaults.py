@@ -6,8 +6,8 @@ import copy
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.config.assemble import DEFAULT_PROVIDER, Schema, pool_schema, resolve_ref
-from sloth.config.tree import Path
+from sloth.config.schema_assembly import DEFAULT_PROVIDER, Schema, pool_schema, resolve_ref
+from sloth.config.yaml_tree import Path
 
 
 def fill_spec_defaults(document: Schema, given: dict[str, Any]) -> frozenset[Path]:

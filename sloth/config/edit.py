@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from sloth.config.editor_text import decode_text, encode_like_original
 from sloth.config.load import STDIN, Loaded, load, read_spec_file
-from sloth.config.reader import parse_spec_file
-from sloth.config.retype import decode_text, encode_like_original
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import ConfigError, UsageError
 from sloth.files.yaml_edit import KeyPath, YamlEditor
 

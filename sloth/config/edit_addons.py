@@ -9,7 +9,7 @@ from typing import Any
 from sloth.config.edit import Edit, edit_file
 from sloth.config.edit_values import put_value
 from sloth.config.load import Loaded, load, read_spec_file
-from sloth.config.reader import parse_spec_file
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import ConfigError, UsageError
 from sloth.files.yaml_edit import YamlEditor
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from sloth.config.edit import Edit, edit_file, ensure_pool_entry
 from sloth.config.load import Loaded, load, read_spec_file
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.files.yaml_edit import YamlEditor
 
 

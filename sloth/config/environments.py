@@ -14,7 +14,7 @@ from typing import Any
 
 from sloth import registry
 from sloth.config.merge import ADDONS, SOURCES, merge
-from sloth.config.tree import Path, Tree, build_tree
+from sloth.config.yaml_tree import Path, Tree, build_tree
 from sloth.model.options import OVERLAY_FOLDER, Environment
 
 _KINDS = frozenset({"env", "file", "command", "vault", "sops"})
@@ -134,7 +134,7 @@ class _SecretSeparator:
         return any(tree.value == name for path, tree in self.trees.items() if path[:2] == ADDONS and path[3:] in ((), ("name",)))
 
     def _list_secret_values(self, entry: Path) -> frozenset[str]:
-        from sloth.catalogue.folder import load_addon  # most environments have no such value
+        from sloth.addon_manager.definition import load_addon  # most environments have no such value
 
         name = self._get_value((*entry, "name"))
         is_bundled = name in list(registry.names("addons")) and not (self._has_source(entry) or self._get_value((*entry, "use")))

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Literal
 
 from sloth.errors import ConfigError
-from sloth.files.compose_file import COMPOSE_ADVICE, COMPOSE_HINT
+from sloth.files.compose_advice import COMPOSE_ADVICE, COMPOSE_HINT
 from sloth.model.options import YAML_SUFFIXES
 
 FileKind = Literal["spec", "plan", "importable", "compose", "other tool", "manifest", ""]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from dataclasses import replace
 
-from sloth.config.tree import Path, Tree
+from sloth.config.yaml_tree import Path, Tree
 
 
 def make_host_paths_absolute(tree: Tree, folder: str, path: Path = ()) -> Tree:

@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from sloth.config.file_kind import CORRECT_PATH, advise_other_path, refuse_non_spec_file
 from sloth.config.problem import combine_problems, suggest_choice
-from sloth.config.renamed import apply_renames
-from sloth.config.tree import Mark, Path, Tree, build_tree
+from sloth.config.renamed_fields import apply_renames
+from sloth.config.yaml_tree import Mark, Path, Tree, build_tree
 from sloth.errors import ConfigError
 from sloth.hints import suggest_init_command
 from sloth.model.options import OVERLAY_FOLDER, Environment
@@ -26,7 +26,7 @@ from sloth.model.spec import ClusterSpec
 
 if TYPE_CHECKING:
     from sloth.config.check import Checked
-    from sloth.config.tolerated import Kept
+    from sloth.config.tolerated_findings import Kept
 
 STDIN = "-"
 _RECORD = "the cluster's state"
@@ -100,7 +100,7 @@ def load(
     from sloth.config.environments import merge_overlays, separate_secrets
     from sloth.config.host_paths import make_host_paths_absolute
     from sloth.config.merge import describe_replaced_addons
-    from sloth.config.reader import parse_spec_file
+    from sloth.config.yaml_reader import parse_spec_file
 
     names = list_spec_files(paths, env)
     given = texts or {}
@@ -217,7 +217,7 @@ def _read_stdin_once(stream: BinaryIO, limit: int) -> bytes:
 
 def read_spec_file(name: str) -> bytes:
     """Content of a spec file, or standard input for `-`. Raises ConfigError."""
-    from sloth.config.reader import MAX_BYTES
+    from sloth.config.yaml_reader import MAX_BYTES
 
     if name == STDIN:
         return _read_stdin_once(sys.stdin.buffer, MAX_BYTES + 1)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.config.tree import Path, Tree
+from sloth.config.yaml_tree import Path, Tree
 from sloth.errors import ConfigError
 
 _BY_NAME: tuple[Path, ...] = (("spec", "pools"),)

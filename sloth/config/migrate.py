@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.config.assemble import load_core_schema
 from sloth.config.edit import Edit, edit_file
 from sloth.config.load import load, read_spec_file
-from sloth.config.reader import parse_spec_file
-from sloth.config.renamed import apply_renames
+from sloth.config.renamed_fields import apply_renames
+from sloth.config.schema_assembly import load_core_schema
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.files.yaml_edit import YamlEditor
 
 

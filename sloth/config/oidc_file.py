@@ -11,9 +11,9 @@ import yaml
 from sloth.config.check import check_spec
 from sloth.config.load import read_spec_file
 from sloth.config.merge import merge
-from sloth.config.reader import parse_spec_file
-from sloth.config.templates import render_starter_spec
-from sloth.config.tree import Tree, build_tree
+from sloth.config.starter_specs import render_starter_spec
+from sloth.config.yaml_reader import parse_spec_file
+from sloth.config.yaml_tree import Tree, build_tree
 from sloth.contracts.secret_ref import next_to_spec
 from sloth.model.secret import Reference
 from sloth.model.spec import OidcSpec

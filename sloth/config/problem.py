@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.config.tree import Mark, Path
+from sloth.config.yaml_tree import Mark, Path
 from sloth.errors import ConfigError
 from sloth.model.secret import mask
 

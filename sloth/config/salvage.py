@@ -9,10 +9,10 @@ import copy
 from collections.abc import Iterable
 from typing import Any
 
-from sloth.config.assemble import Schema
-from sloth.config.explain import Fault
-from sloth.config.tree import Path
-from sloth.config.validator import find_schema_errors as find_faults
+from sloth.config.schema_assembly import Schema
+from sloth.config.schema_errors import Fault
+from sloth.config.schema_validator import find_schema_errors as find_faults
+from sloth.config.yaml_tree import Path
 
 _MAX_REPAIR_PASSES = 6  # leaving something out may show the next fault behind it
 _POOLS: Path = ("spec", "pools")

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path as FilePath
 
-from sloth.config.tree import Path, Tree
+from sloth.config.yaml_tree import Path, Tree
 from sloth.contracts.secret_ref import next_to_spec
 
 

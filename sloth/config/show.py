@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from sloth.config.load import Loaded
-from sloth.config.tree import Path
-from sloth.files.yaml_text import format_yaml_line
+from sloth.config.yaml_tree import Path
+from sloth.files.yaml_writer import format_yaml_line
 
 _ORDER = ("apiVersion", "kind", "metadata", "spec", "name", "role", "provider", "count")
 _COLUMN = 40  # where comments begin

@@ -39,16 +39,16 @@ from importlib.util import find_spec
 from types import ModuleType
 from typing import Any, ClassVar
 
-from sloth.contracts.cloud_answers import import_part
 from sloth.contracts.cloud_fields import BASTION, disk_field, pool_fields, provider_fields
 from sloth.contracts.cloud_spec import Abilities, CloudSpec
 from sloth.contracts.credentials import Credential, list_login_options, log_in, name_source, others, secret_fields
 from sloth.contracts.host_login import bastion_login
+from sloth.contracts.null_collections import import_part
 from sloth.model.cloud import LONGEST_WAIT, Catalogue, CloudPlan, Found, NatRoute, ServerPlan, Size, Wanted, image_for
 from sloth.model.cloud_api import CloudApi, DirectResource
 from sloth.model.cloud_drift import CloudReader, DriftRules
+from sloth.model.dns_records import Listed, NamePlan
 from sloth.model.kept_address import AddressRules
-from sloth.model.names import Listed, NamePlan
 from sloth.model.node import Machine
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
@@ -116,7 +116,7 @@ class Cloud(CloudSpec):
     starts: ClassVar[Mapping[str, tuple[str, Any, Any]]] = {}
     # The cloud CLI command that starts the server `{id}` in `{region}`. `{id:/-1}` is the last slash-separated part of the ID.
     power_on: ClassVar[str] = ""
-    # The cloud's known error messages, each as (regular expression, kind, hint). See sloth.pulumi.faults.
+    # The cloud's known error messages, each as (regular expression, kind, hint). See sloth.pulumi.error_translation.
     faults: ClassVar[Sequence[tuple[str, str, str]]] = ()
     longest_wait: ClassVar[float] = LONGEST_WAIT  # the timeout of the Pulumi plugin's slowest operation, in seconds
     # Lets the environment override the price list's URL (`prices.API`): the name of a URL variable, and the path to append.

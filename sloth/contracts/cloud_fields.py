@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.contracts.host_login import BASTION_FIELDS
-from sloth.model.sizes import DISK, SystemDisk
+from sloth.model.disk_sizes import DISK, SystemDisk
 
 _WORD = {"type": "string", "minLength": 1, "maxLength": 200, "pattern": "^[A-Za-z0-9][A-Za-z0-9_.:/@-]*$"}
 

@@ -13,9 +13,9 @@ from sloth.errors import ConfigError, SlothError
 from sloth.model.architecture import AMD64, ARM64
 from sloth.model.cloud import PrivateLink
 from sloth.model.credential_provider import CredentialProvider
+from sloth.model.disk_sizes import Sizing
 from sloth.model.kept_address import KEEP_ADDRESSES
 from sloth.model.packet_filter import KEEP_FILTER, may_bypass_nftables
-from sloth.model.sizes import Sizing
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 

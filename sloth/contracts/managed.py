@@ -23,9 +23,9 @@ from types import ModuleType
 from typing import Any, ClassVar, NoReturn, Protocol, cast
 
 from sloth.contracts.cloud import Cloud
-from sloth.contracts.cloud_answers import import_part
 from sloth.contracts.crossplane import ExportsToCrossplane
 from sloth.contracts.distribution import Distribution
+from sloth.contracts.null_collections import import_part
 from sloth.errors import SlothError, UsageError
 from sloth.model.artifact import Need
 from sloth.model.cloud import Catalogue, Found, PriceList, Wanted

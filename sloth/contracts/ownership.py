@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Protocol, runtime_checkable
 
 from sloth.model.cloud import Found
-from sloth.model.originals import CreatedResources
+from sloth.model.created_resources import CreatedResources
 from sloth.model.ownership import Deletion, Owners
 
 

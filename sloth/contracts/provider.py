@@ -9,8 +9,8 @@ from typing import Any, ClassVar, Protocol, runtime_checkable
 from sloth.errors import SlothError
 from sloth.model.architecture import AMD64
 from sloth.model.artifact import Delivery
+from sloth.model.dns_records import NamePlan
 from sloth.model.event import Event
-from sloth.model.names import NamePlan
 from sloth.model.node import Machine
 from sloth.model.plan import MachineChange, MachineRequest
 from sloth.model.spec import ClusterSpec, PoolSpec

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import CredentialsError
-from sloth.model import own_secrets
+from sloth.model import secret_variables
 from sloth.model.program_output import quote_output
 from sloth.model.secret import Secret
 from sloth.model.user import PROCESS
@@ -113,7 +113,7 @@ def _read_local_secret(ref: Mapping[str, Any]) -> str:
 
 
 def _read_from_env(name: str) -> str:
-    value = own_secrets.get_environment_with_secrets().get(name, "")
+    value = secret_variables.get_environment_with_secrets().get(name, "")
     if not value.strip():
         raise CredentialsError(
             "credentials/env", f"the environment variable {name} is not set", hint=f"read -rs {name} && export {name}"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Protocol, runtime_checkable
 
-from sloth.model.sizes import MeasuredSizes
+from sloth.model.disk_sizes import MeasuredSizes
 
 
 @runtime_checkable

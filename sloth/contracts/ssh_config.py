@@ -19,8 +19,8 @@ from pathlib import Path
 from shlex import quote
 
 from sloth.errors import ConfigError
-from sloth.model.limits import stretched
 from sloth.model.node import Identities
+from sloth.model.timeout_factor import stretched
 
 DEFAULT_KEYS = ("~/.ssh/id_rsa", "~/.ssh/id_ecdsa", "~/.ssh/id_ed25519")
 _TIMEOUT = 60.0  # seconds, because `Match exec` can run the user's own commands

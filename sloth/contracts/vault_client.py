@@ -18,7 +18,7 @@ from urllib.parse import quote
 from sloth.model.secret import Secret
 from sloth.model.user import PROCESS
 from sloth.net.requests import Rules, is_url_allowed, read_url
-from sloth.net.trust import create_tls_context
+from sloth.net.tls_trust import create_tls_context
 
 TIMEOUT = 30.0  # seconds per request
 MOST = 1 << 20  # the maximum size of a response, in bytes

@@ -10,7 +10,7 @@ import copy
 import zlib
 from typing import Any
 
-from sloth.kube.workloads.listing import selects
+from sloth.kube.workloads.object_relations import selects
 from sloth.testing.kube_patch import Refused
 
 Object = dict[str, Any]

@@ -10,17 +10,17 @@ from typing import NamedTuple
 import msgspec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from sloth.applications.app import render_entry
+from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
+from sloth.addon_manager.definition import APP
+from sloth.addon_manager.render import with_addon_labels, with_default_namespace
 from sloth.applications.application import Application
-from sloth.applications.build import IMAGE_PLACEHOLDER, Build
-from sloth.applications.domain import get_tls_secret_name
-from sloth.applications.journal import JOURNAL_LABEL, Journal, get_journal_name
-from sloth.applications.marker import AT, AUTHOR, WORKLOADS, Configuration
-from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
-from sloth.catalogue.folder import APP
-from sloth.catalogue.render import with_addon_labels, with_default_namespace
+from sloth.applications.deploy_journal import JOURNAL_LABEL, Journal, get_journal_name
+from sloth.applications.image_pull import IMAGE_PLACEHOLDER, Build
+from sloth.applications.ingress import get_tls_secret_name
+from sloth.applications.render import render_entry
+from sloth.applications.revision_marker import AT, AUTHOR, WORKLOADS, Configuration
 from sloth.demo.certificate import create_certificate
-from sloth.demo.shop import REGISTRY, Object, build_object
+from sloth.demo.shop_manifests import REGISTRY, Object, build_object
 from sloth.kube.applying.history import Note, annotate_with_summary, selector
 from sloth.kube.applying.plan import ApplySet
 from sloth.model.spec import AddonSpec

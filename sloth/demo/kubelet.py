@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 import zlib
 
-from sloth.demo import programs
+from sloth.demo import container_logs
 from sloth.demo.cluster import Cluster, Object
 from sloth.demo.pods import is_terminating
 
@@ -71,11 +71,11 @@ def _advance_pod(cluster: Cluster, pod: Object) -> float:
             cluster, pod, "Running", {"waiting": {"reason": "CrashLoopBackOff", "message": message}}, lastState=state
         )
         cluster.report(pod, "kubelet", "BackOff", f"Back-off restarting failed container {name}", warning=True)
-        programs.rotate_logs(cluster, pod)
+        container_logs.rotate_logs(cluster, pod)
         return seconds
-    crashes, once = programs.will_crash(pod), pod["spec"]["restartPolicy"] != "Always"
+    crashes, once = container_logs.will_crash(pod), pod["spec"]["restartPolicy"] != "Always"
     if crashes or (once and statuses[0]["ready"]):
-        programs.write_exit_logs(cluster, pod)
+        container_logs.write_exit_logs(cluster, pod)
         times = {"startedAt": state["running"]["startedAt"], "finishedAt": cluster.stamp}
         ended = {"exitCode": int(crashes), "reason": "Error" if crashes else "Completed", **times}
         _update_pod_status(cluster, pod, ("Failed" if crashes else "Succeeded") if once else "Running", {"terminated": ended})
@@ -90,7 +90,7 @@ def _start_containers(cluster: Cluster, pod: Object, restarts: int) -> float:
         cluster.report(pod, "kubelet", "Pulled", f'Container image "{each["image"]}" already present on machine')
         cluster.report(pod, "kubelet", "Started", f"Started container {each['name']}")
     _update_pod_status(cluster, pod, "Running", {"running": {"startedAt": cluster.stamp}}, restartCount=restarts)
-    programs.write_startup_logs(cluster, pod)
+    container_logs.write_startup_logs(cluster, pod)
     return _STEP_SECONDS
 
 

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 from sloth.demo.application import CLAIM
 from sloth.demo.cluster import Object
-from sloth.demo.shop import NEXT_VERSION, VERSION
+from sloth.demo.shop_manifests import NEXT_VERSION, VERSION
 
 _BYTES_PER_KEY = 9000
 

@@ -16,7 +16,7 @@ from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from sloth.demo.shop import MACHINES, NEXT_VERSION
+from sloth.demo.shop_manifests import MACHINES, NEXT_VERSION
 from sloth.errors import Interrupted, SlothError, StateError, UsageError
 from sloth.files.paths import data_dir
 from sloth.kube import Client, Connection

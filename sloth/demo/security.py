@@ -8,9 +8,9 @@ from dataclasses import asdict
 from importlib.resources import files
 
 from sloth.demo.cluster import Cluster
-from sloth.demo.shop import MACHINES
+from sloth.demo.shop_manifests import MACHINES
 from sloth.model.cis import CisLayout
-from sloth.testing.kube_serve import Reply
+from sloth.testing.kube_request_handlers import Reply
 
 _JSON = {"Content-Type": "application/json"}
 
@@ -19,7 +19,7 @@ def scan_machines() -> bytes:
     """Return a simulated `NodeScan` as JSON. The nodes have safe defaults, except for one kubelet with an open read-only port."""
     from sloth.security.cis import evaluate_nodes
     from sloth.security.finding import NodeScan
-    from sloth.security.probe import parse_probe_output
+    from sloth.security.node_probe import parse_probe_output
 
     text = files(__package__).joinpath("node_answer.txt").read_text(encoding="utf-8")
     texts = {"worker-2": text.replace("running kubelet\n", "running kubelet\nflag kubelet read-only-port 10255\n")}

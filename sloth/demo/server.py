@@ -10,11 +10,11 @@ import time
 from dataclasses import replace
 from urllib.parse import parse_qsl, urlsplit
 
-from sloth.demo import application, history, metrics, security, simulation, streams
+from sloth.demo import application, metrics, security, simulation, streams, usage_history
 from sloth.demo.record import DemoRecord
 from sloth.testing import kube_streams
 from sloth.testing.kube import FakeKube
-from sloth.testing.kube_serve import ParsedRequest, Reply, handle_request
+from sloth.testing.kube_request_handlers import ParsedRequest, Reply, handle_request
 
 _MAX_STREAM_SECONDS = 3600
 _PAST_METRICS_SECONDS = 900  # seconds that the charts show at once
@@ -63,12 +63,14 @@ class DemoKube(FakeKube):
         if user and (document := self._serve_demo_document(method, parts.path, body)):
             return Reply(200, json.dumps(document).encode(), {"Content-Type": "application/json"})
         if user and parts.path == "/demo/probe":
-            from sloth.demo import machines  # the health rules would delay the start
+            from sloth.demo import health_probe
 
             with self.cluster.lock:
                 kinds = ("Deployment", "StatefulSet", "CronJob", "Pod")
                 objects = [item for kind in kinds for item in self.cluster.find(kind, application.NAME)]
-            return Reply(200, machines.simulate_probe(time.time(), self.record, objects), {"Content-Type": "application/json"})
+            return Reply(
+                200, health_probe.simulate_probe(time.time(), self.record, objects), {"Content-Type": "application/json"}
+            )
         if user and parts.path == "/demo/scan":
             return Reply(200, security.scan_machines(), {"Content-Type": "application/json"})
         if user and query.get("dryRun") and (verdict := security.simulate_pod_security(self.cluster, method, parts.path, body)):
@@ -77,7 +79,7 @@ class DemoKube(FakeKube):
             with self.cluster.lock:
                 pods = self.cluster.find("Pod")
             return Reply(
-                200, json.dumps(history.render_history(pods, time.time())).encode(), {"Content-Type": "application/json"}
+                200, json.dumps(usage_history.render_history(pods, time.time())).encode(), {"Content-Type": "application/json"}
             )
         deadline = _Deadline(self.stopping, int(query.get("timeoutSeconds") or _MAX_STREAM_SECONDS))
         return handle_request(self.state, ParsedRequest(method, parts.path, query, headers, body), user, deadline)
@@ -89,7 +91,7 @@ class DemoKube(FakeKube):
             file, span, step, namespace = path.split("/")[3:]
             with self.cluster.lock:
                 pods, claims = self.cluster.find("Pod"), self.cluster.find("PersistentVolumeClaim")
-            return history.render_samples(file, range(int(span), -1, -int(step)), namespace, pods, claims)
+            return usage_history.render_samples(file, range(int(span), -1, -int(step)), namespace, pods, claims)
         if path == "/version":
             return {"major": "1", "minor": self.record.running.split(".")[1], "gitVersion": self.record.running}
         if (method, path) == ("POST", "/demo/backups"):

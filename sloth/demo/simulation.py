@@ -8,7 +8,17 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
-from sloth.demo import application, deployments, jobs, kubelet, pods, programs, services, sets, shop
+from sloth.demo import (
+    application,
+    container_logs,
+    deployments,
+    jobs,
+    kubelet,
+    misc_controllers,
+    pods,
+    shop_manifests,
+    stateful_daemon_sets,
+)
 from sloth.demo.cluster import Cluster, Object
 from sloth.errors import SlothError
 from sloth.testing.kube_patch import Refused
@@ -16,19 +26,19 @@ from sloth.testing.kube_patch import Refused
 KEPT_CHANGES, KEPT_EVENTS = 1000, 400
 _HOUR, _DAY = 3600, 86400
 _CONTROLLERS: tuple[tuple[str, Callable[[Cluster, Object], None]], ...] = (
-    ("CustomResourceDefinition", services.sync_crd),
-    ("Cache", services.sync_cache),
+    ("CustomResourceDefinition", misc_controllers.sync_crd),
+    ("Cache", misc_controllers.sync_cache),
     ("CronJob", jobs.sync_cron_job),
     ("Job", jobs.sync_job),
     ("Deployment", deployments.sync_deployment),
     ("ReplicaSet", deployments.sync_replica_set),
-    ("StatefulSet", sets.sync_stateful_set),
-    ("DaemonSet", sets.sync_daemon_set),
-    ("PersistentVolumeClaim", services.sync_claim),
+    ("StatefulSet", stateful_daemon_sets.sync_stateful_set),
+    ("DaemonSet", stateful_daemon_sets.sync_daemon_set),
+    ("PersistentVolumeClaim", misc_controllers.sync_claim),
     ("Pod", pods.schedule_pod),
     ("Pod", kubelet.run_pod),
-    ("Service", services.sync_service),
-    ("PodDisruptionBudget", services.sync_disruption_budget),
+    ("Service", misc_controllers.sync_service),
+    ("PodDisruptionBudget", misc_controllers.sync_disruption_budget),
 )
 # Little is validated, so a user can store what a controller cannot read. That must not stop the others.
 _MALFORMED = (Refused, SlothError, ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
@@ -38,15 +48,15 @@ def create_cluster() -> Cluster:
     """Return a cluster that has been in use for three weeks."""
     now = time.time()
     cluster = Cluster(past=now - 21 * _DAY)
-    for machine in shop.MACHINES:
-        cluster.add(shop.build_node(machine, cluster.stamp))
+    for machine in shop_manifests.MACHINES:
+        cluster.add(shop_manifests.build_node(machine, cluster.stamp))
     history = (
-        (21 * _DAY, [*shop.build_platform_objects(), *shop.build_shop_objects()]),
-        (6 * _DAY, [shop.build_shop_deployment("storefront", "2.4.0", 3, "search as you type")]),
-        (3 * _HOUR, [shop.build_shop_deployment("checkout", "3.1.1", 2, "round taxes for each line")]),
-        (_HOUR * 0.7, [shop.build_shop_deployment("storefront", "2.4.1", 3, "show recommendations")]),
-        (_HOUR * 0.3, [shop.build_shop_deployment("recommender", "0.1.0", 1, "first release")]),
-        (200, [shop.build_mailer_cron_job()]),
+        (21 * _DAY, [*shop_manifests.build_platform_objects(), *shop_manifests.build_shop_objects()]),
+        (6 * _DAY, [shop_manifests.build_shop_deployment("storefront", "2.4.0", 3, "search as you type")]),
+        (3 * _HOUR, [shop_manifests.build_shop_deployment("checkout", "3.1.1", 2, "round taxes for each line")]),
+        (_HOUR * 0.7, [shop_manifests.build_shop_deployment("storefront", "2.4.1", 3, "show recommendations")]),
+        (_HOUR * 0.3, [shop_manifests.build_shop_deployment("recommender", "0.1.0", 1, "first release")]),
+        (200, [shop_manifests.build_mailer_cron_job()]),
         *application.list_releases(now, {resource.kind for resource in cluster.resources}),
     )
     for age, items in sorted(history, key=lambda release: -release[0]):
@@ -56,7 +66,7 @@ def create_cluster() -> Cluster:
             cluster.apply(resource, key[2], key[3], item, "sloth", force=True, dry=False)
     for age in range(30, 0, -2):
         advance_clock(cluster, now - age)
-        programs.write_traffic_logs(cluster)
+        container_logs.write_traffic_logs(cluster)
     cluster.past = None
     return cluster
 
@@ -119,6 +129,6 @@ def run_controllers(cluster: Cluster, stopping: threading.Event) -> None:
                 seen = cluster.version
             if next_lines <= cluster.now:
                 with suppress(*_MALFORMED):
-                    programs.write_traffic_logs(cluster)
+                    container_logs.write_traffic_logs(cluster)
                 next_lines = cluster.now + 1
             cluster.lock.wait(max(0.01, min(cluster.alarm, next_lines) - cluster.now))

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from urllib.parse import parse_qsl, urlsplit
 
 from sloth.demo.cluster import Object
-from sloth.kube.streams.remote import CLOSE, STATUS, STDIN, STDOUT
+from sloth.kube.streams.exec_protocol import CLOSE, STATUS, STDIN, STDOUT
 from sloth.testing.kube_streams import ServerWebSocket, build_exit_status
 
 _NOTICE = "This shell is simulated: the demo cluster runs no programs. Try `help`.\n"

@@ -11,7 +11,7 @@ from sloth.contracts.managed import Service
 from sloth.contracts.provider import DnsProvider, Machines
 from sloth.contracts.state import ChangeGuard, LockLender, State
 from sloth.contracts.transport import Transport
-from sloth.engine.journal import NullOperationLog, Recorder
+from sloth.engine.operation_log import NullOperationLog, Recorder
 from sloth.engine.stop import Stop
 from sloth.model.artifact import Delivery
 from sloth.model.event import Event

@@ -9,8 +9,8 @@ from typing import Any
 
 from sloth.contracts.api import ApiSession, endpoints
 from sloth.engine.adapters import Adapters
-from sloth.engine.drive import Sessions
 from sloth.engine.prefetch import Connect, Prefetcher
+from sloth.engine.script_runner import Sessions
 from sloth.errors import InternalError, SlothError, UsageError
 from sloth.hints import suggest_cert_renewal
 from sloth.model.event import Activity, Event, PodNote

@@ -12,7 +12,7 @@ from typing import Generic, TypeVar
 
 from sloth.engine.stop import Stop
 from sloth.errors import Interrupted, StepError, raise_all
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 T = TypeVar("T")
 

@@ -7,10 +7,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any
 
-from sloth.engine.rehearse import DryRunAdapters, DryRunStep
+from sloth.engine.dry_run import DryRunAdapters, DryRunStep
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
-from sloth.model.bill import Bill, BillItem, sum_prices_by_currency
 from sloth.model.cluster import Cluster
+from sloth.model.cost_estimate import Bill, BillItem, sum_prices_by_currency
 from sloth.model.outage import Outages, parse_outages
 from sloth.model.plan import SERVER, Action, MachineChange, Plan
 from sloth.model.secret import mask

@@ -14,12 +14,12 @@ from sloth.contracts.provider import Balancer, ChecksSurvey, Exposes, Forwards, 
 from sloth.contracts.sizes import Measures
 from sloth.engine.adapters import Adapters
 from sloth.engine.api_requests import ApiRequests
-from sloth.engine.drive import Sessions, run_script
 from sloth.engine.fan_out import fan_out
+from sloth.engine.script_runner import Sessions, run_script
 from sloth.errors import CaughtUp, InternalError, ManyErrors, SlothError, flat
 from sloth.model.cluster import Cluster
+from sloth.model.created_resources import CreatedResources
 from sloth.model.event import Event, Kind
-from sloth.model.originals import CreatedResources
 from sloth.model.phase import (
     Api,
     AtService,
@@ -47,7 +47,7 @@ from sloth.model.phase import (
     UseLogins,
 )
 from sloth.model.record import Record
-from sloth.model.words import format_short_list
+from sloth.model.text_formatting import format_short_list
 
 KILLED = "run/killed"  # the logged outcome of a run that ended with something other than a sloth error
 

@@ -23,11 +23,11 @@ from itertools import groupby
 from pathlib import PurePosixPath
 from shlex import quote
 
-from sloth.model.limits import EXTENSION, get_timeout_factor, stretched
 from sloth.model.secret import Secret
 from sloth.model.step import FLUSH, Ask, Do, Put, Result, Step, Upload, Wait
-from sloth.node_setup.admin import WHY
-from sloth.node_setup.outbound import APT_PROXY
+from sloth.model.timeout_factor import EXTENSION, get_timeout_factor, stretched
+from sloth.node_setup.admin_access import WHY
+from sloth.node_setup.proxy_and_certificates import APT_PROXY
 
 # How many bytes are kept from the end of each output stream of a step. The labels of 1,000 nodes can take several MiB.
 MAX_OUTPUT_BYTES = 8 << 20

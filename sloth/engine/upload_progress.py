@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from sloth.contracts.transport import upload_observer
 from sloth.model.event import UPLOAD, Event
-from sloth.model.words import describe_transfer, format_size
+from sloth.model.text_formatting import describe_transfer, format_size
 
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 1.0, 5.0  # seconds between two events
 _PAUSE_SHARE = 0.05  # The pause grows with the elapsed time, because each event adds a log line and an upload can take an hour.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.model.cluster import Cluster
-from sloth.model.limits import SHELL_FACTOR
+from sloth.model.timeout_factor import SHELL_FACTOR
 
 SNAPSHOTS = "/var/lib/sloth/snapshots"  # on control-plane nodes, 0700: what sloth saved there before it took a member out
 

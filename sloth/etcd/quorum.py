@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from sloth.errors import KubernetesError
 from sloth.etcd.members import Member
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 
 @dataclass(frozen=True, kw_only=True)

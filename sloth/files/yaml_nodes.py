@@ -144,7 +144,7 @@ def compose_documents(text: str, budget: Budget | None = None) -> Iterator[Node]
 
 def _explain_parser_error(error: Exception, text: str) -> UnreadableYaml:
     """Convert a parser error to NotReadable with sloth's own wording, because the parser's message may quote the line."""
-    from sloth.files.yaml_signs import explain_pasted_text
+    from sloth.files.yaml_mistakes import explain_pasted_text
 
     mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
     control = re.search(_CONTROL, text) if mark is None else None

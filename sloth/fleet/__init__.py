@@ -5,12 +5,12 @@
 
 from sloth.fleet.actor import Actor
 from sloth.fleet.agent import Agent, ClusterAccess, KubernetesAgent
+from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.controller import Controller
-from sloth.fleet.election import LeaderElection
 from sloth.fleet.health import Health, NodeHealth
+from sloth.fleet.leader_election import LeaderElection
 from sloth.fleet.manager import ClusterManager
 from sloth.fleet.remedies import Remedy
-from sloth.fleet.sources import ClusterInfo
 from sloth.fleet.work_queue import WorkQueue
 
 __all__ = [

@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from sloth.errors import SlothError
+from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.health import Health
 from sloth.fleet.remedies import Remedy, build_simple_remedy, find_node_remedies, find_workload_remedies, repair_nodes
-from sloth.fleet.sources import ClusterInfo
 from sloth.kube import AsyncClient
 from sloth.model.options import Options
 from sloth.model.severity import Severity

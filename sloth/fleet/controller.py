@@ -13,13 +13,13 @@ from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
 from numbers import Real
 
-from sloth.fleet.own_status import OwnStatusFilter
+from sloth.fleet.own_status_filter import OwnStatusFilter
 from sloth.fleet.work_queue import WorkQueue
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, AsyncInformer, Resource
 from sloth.kube.resource import format_object_key
 from sloth.kube.watch import Event
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller as find_controller
+from sloth.kube.workloads.object_relations import controller as find_controller
 
 Reconcile = Callable[[str, Object | None], Awaitable[float | None]]
 """Gets `namespace/name` and a copy of the object, or None if it has gone. May return seconds after which to be called again."""

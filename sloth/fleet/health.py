@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.request import Request
-from sloth.kube.workloads.verdict import is_node_ready
-from sloth.model.words import pluralize
+from sloth.kube.workloads.object_health import is_node_ready
+from sloth.model.text_formatting import pluralize
 
 
 @dataclass(frozen=True)

@@ -15,10 +15,10 @@ from sloth.errors import ConnectError, SlothError, UsageError
 from sloth.files.paths import data_dir
 from sloth.fleet.actor import OWNER, Actor
 from sloth.fleet.agent import Agent, ClusterAccess, KubernetesAgent
-from sloth.fleet.clients import ClientCache
-from sloth.fleet.foreign_hints import choose_hint
+from sloth.fleet.client_cache import ClientCache
+from sloth.fleet.cluster_sources import SOURCES, ClusterInfo, ClusterListing, Source, list_clusters, load_connection
+from sloth.fleet.external_cluster_hints import choose_hint
 from sloth.fleet.health import Health, read_health
-from sloth.fleet.sources import SOURCES, ClusterInfo, ClusterListing, Source, list_clusters, load_connection
 from sloth.kube import AsyncClient, Connection
 from sloth.model.options import Options
 from sloth.runtime.clusters import Fleet

@@ -7,10 +7,10 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Any
 
-from sloth.model.bill import sum_prices_by_currency
+from sloth.model.cost_estimate import sum_prices_by_currency
 from sloth.model.outage import Outages, parse_outages
+from sloth.model.text_formatting import pluralize
 from sloth.model.up_plan import UpPlan
-from sloth.model.words import pluralize
 
 LOST = "What is lost"  # the title of a section
 OUTAGE = "Outage"  # another

@@ -6,14 +6,14 @@ import shlex
 from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 
+from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.health import Health
-from sloth.fleet.sources import ClusterInfo
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.wire import Object
+from sloth.kube.workloads.object_health import ENDED, evaluate_container, list_container_statuses, read_state
 from sloth.kube.workloads.problems import state_to_finding
 from sloth.kube.workloads.revisions import REVISION_ANNOTATION
 from sloth.kube.workloads.rollout_status import progress
-from sloth.kube.workloads.verdict import ENDED, evaluate_container, list_container_statuses, read_state
 from sloth.kube.workloads.view import part
 from sloth.model.finding import Finding
 from sloth.model.options import Options

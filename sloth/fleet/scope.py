@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sloth.fleet.actor import OWNER, Actor
+from sloth.fleet.cluster_sources import ClusterInfo, Source
 from sloth.fleet.manager import ClusterManager
-from sloth.fleet.sources import ClusterInfo, Source
 from sloth.kube import AsyncClient
 from sloth.model.options import Options
 

@@ -18,7 +18,7 @@ from sloth.errors import ConfigError, SlothError, UsageError
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.spec import data_root, load_files, state_of
-from sloth.runtime.spec_place import SpecLocation, find_spec_location
+from sloth.runtime.spec_location import SpecLocation, find_spec_location
 from sloth.runtime.spec_search import find_nearest_spec
 
 # `needed`: from the file. `applied`: also, and the file must have no edits, because the verb would apply them unseen.

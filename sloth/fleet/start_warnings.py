@@ -10,9 +10,9 @@ from sloth.kube import AsyncClient
 from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.events import get_last_seen_time, sort_by_last_seen
-from sloth.kube.workloads.state import RECONCILING, STARTING
+from sloth.kube.workloads.object_health import list_container_statuses, summarize_state
+from sloth.kube.workloads.object_state import RECONCILING, STARTING
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import list_container_statuses, summarize_state
 from sloth.kube.workloads.view import part, text
 
 _MOST_OBJECTS = 30  # each costs a request; the warnings of further ones stay

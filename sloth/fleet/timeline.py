@@ -11,26 +11,26 @@ from pathlib import Path
 from textwrap import shorten
 from typing import Any, Literal, NamedTuple
 
-from sloth.applications.deploys import list_deploys
-from sloth.applications.journal import JOURNAL_LABEL, parse_journal
-from sloth.engine import journal
+from sloth.applications.deploy_history import list_deploys
+from sloth.applications.deploy_journal import JOURNAL_LABEL, parse_journal
+from sloth.engine import operation_log
 from sloth.files.paths import cluster_dir, data_dir
-from sloth.fleet import review
-from sloth.fleet.allowed import choose_namespace, list_if_permitted
+from sloth.fleet import access_review
+from sloth.fleet.permitted_lists import choose_namespace, list_if_permitted
 from sloth.fleet.scope import Scope
 from sloth.fleet.start_warnings import drop_start_warnings
 from sloth.kube import EVERYWHERE, AsyncClient
-from sloth.kube.audit.own_changes import SUFFIX
+from sloth.kube.audit.non_api_changes import SUFFIX
 from sloth.kube.audit.reading import entries, is_about, is_by
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.events import get_last_seen_time
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_health import Tone
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.owners import WORKLOADS, Key, format_key
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import Tone
 from sloth.kube.workloads.view import images, part, text
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 from sloth.terminal.times import age
 
 MOST_CHANGES = 200  # of each source
@@ -97,7 +97,7 @@ async def read_changes(scope: Scope) -> list[Change]:
 
 async def read_audit_changes(scope: Scope) -> list[Change]:
     """List the changes in the audit log. Users without permission for the audit log see only their own entries."""
-    everybody = await review.is_allowed(scope.actor, scope.client, "list", "audit")
+    everybody = await access_review.is_allowed(scope.actor, scope.client, "list", "audit")
     calls = (
         each
         for each in entries(data_dir(scope.options.state_dir) / "audit", last_bytes=_AUDIT_BYTES)
@@ -110,7 +110,7 @@ async def read_audit_changes(scope: Scope) -> list[Change]:
 
 async def can_list_runs(scope: Scope) -> bool:
     is_whole = scope.cluster.source == "record" and scope.namespace in ("", EVERYWHERE)
-    return is_whole and await review.is_allowed(scope.actor, scope.client, "list", "runs")
+    return is_whole and await access_review.is_allowed(scope.actor, scope.client, "list", "runs")
 
 
 def read_operation_log(scope: Scope, known: Sequence[tuple[datetime, datetime | None]]) -> list[Change]:
@@ -239,7 +239,7 @@ def _describe_audit_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
 
 def _describe_operation_log(folder: Path, known: Sequence[tuple[datetime, datetime | None]]) -> Iterator[Change]:
     lines: dict[str, list[dict[str, Any]]] = defaultdict(list)
-    for line in journal.read_operation_log(folder / "journal.jsonl"):
+    for line in operation_log.read_operation_log(folder / "journal.jsonl"):
         lines[text(line, "run")].append(line)
     for first, *rest in lines.values():
         if first.get("kind") != "run" or not rest:

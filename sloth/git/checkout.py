@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.errors import ConfigError
-from sloth.git.program import build_git_error, run_git, run_git_unchecked
+from sloth.git.process import build_git_error, run_git, run_git_unchecked
 
 _HISTORY = 10_000  # commits
 _LOGIN = r"^(core\.sshcommand$|ssh\.|credential\.|http\.)"

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from sloth.errors import SlothError
 from sloth.files.paths import is_in_git_checkout
-from sloth.git.program import run_git, run_git_unchecked
+from sloth.git.process import run_git, run_git_unchecked
 
 _MAX_COMMITS = 10_000
 _MAX_VERSIONS = 100

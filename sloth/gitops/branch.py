@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sloth.errors import StateError
-from sloth.git.program import run_git_unchecked
+from sloth.git.process import run_git_unchecked
 from sloth.kube.audit.auditor import person
 from sloth.runtime.git_source import GitSource
 

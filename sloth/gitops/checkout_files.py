@@ -6,10 +6,10 @@ import posixpath
 from collections.abc import Sequence
 
 from sloth.errors import ConfigError, UsageError
-from sloth.files.presence import is_file
+from sloth.files.path_exists import is_file
+from sloth.git.bare_clone import FILE, LINK, SUBMODULE, BareClone, Blob
 from sloth.git.checkout import Checkout
-from sloth.git.copy import FILE, LINK, SUBMODULE, BareClone, Blob
-from sloth.manifests.repository import is_overlapping_path
+from sloth.manifests.git_repository import is_overlapping_path
 from sloth.manifests.sources import ENDINGS, KUSTOMIZATIONS
 from sloth.runtime.git_files import find_sensitive_references, list_used_paths
 from sloth.runtime.git_source import GitSource

@@ -13,9 +13,9 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from sloth.errors import ConfigError, ConnectError, CredentialsError, SlothError, StateError
 from sloth.git.remote import Remote
-from sloth.model.limits import stretched
 from sloth.model.redaction import redact
 from sloth.model.secret import Secret
+from sloth.model.timeout_factor import stretched
 from sloth.net.requests import Rules, StatusError, open_url, read_body
 
 _MAX_RESPONSE_BYTES = 16 << 20  # bytes of an answer

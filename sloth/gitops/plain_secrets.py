@@ -9,7 +9,7 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
-from sloth.git.copy import Blob
+from sloth.git.bare_clone import Blob
 from sloth.model.redaction import find_private_keys, find_secrets, is_derived_name, looks_random, mentions_secret_object
 from sloth.runtime.git_source import GitSource
 

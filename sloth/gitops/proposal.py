@@ -8,19 +8,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from sloth.errors import ConnectError, CredentialsError, ManyErrors, SlothError, UsageError, flat
-from sloth.git.copy import Blob
+from sloth.git.bare_clone import Blob
 from sloth.gitops.branch import push_tree
 from sloth.gitops.checkout_files import MOST_BYTES, MOST_FILES, build_too_large_error, collect_edits
 from sloth.gitops.forges import Forge, PullRequest, open_forge
-from sloth.gitops.mend_files import EditObject, FileChange, write_changes
 from sloth.gitops.plain_secrets import refuse_plain_secrets
-from sloth.gitops.text import render_body, replace_plan, sanitize_title
+from sloth.gitops.pull_request_text import render_body, replace_plan, sanitize_title
+from sloth.gitops.write_changes import EditObject, FileChange, write_changes
 from sloth.kube.audit.auditor import person
-from sloth.kube.audit.own_changes import describe_change, log_change
+from sloth.kube.audit.non_api_changes import describe_change, log_change
 from sloth.kube.merge_patch import create_merge_patch
 from sloth.model.options import Options
 from sloth.runtime.git_files import GitFiles, open_commit_files, refuse_new_references
-from sloth.runtime.git_objects import open_admin_client
+from sloth.runtime.git_manifest_diff import open_admin_client
 from sloth.runtime.git_source import GitSource, fetch_git_source
 from sloth.runtime.spec import data_root, state_of
 

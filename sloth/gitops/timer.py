@@ -7,11 +7,11 @@ import sys
 from pathlib import Path
 
 from sloth.errors import UsageError
-from sloth.files.durable import explain_write_errors, replace_file
+from sloth.files.atomic_write import explain_write_errors, replace_file
 from sloth.model.options import Options, Outcome
 from sloth.runtime.git_source import fetch_git_source
-from sloth.runtime.second_spec import remember_unapplied_spec
 from sloth.runtime.spec import data_root, find_state_option
+from sloth.runtime.spec_conflicts import remember_unapplied_spec
 
 _HEADER = "# Written by `sloth reconcile --timer`."
 

@@ -9,12 +9,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
+from sloth.addon_manager.definition import APP, POSTGRES, UNVERSIONED
+from sloth.addon_manager.render import LABEL
 from sloth.applications.application import Application, get_database_name
-from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
-from sloth.catalogue.folder import APP, POSTGRES, UNVERSIONED
-from sloth.catalogue.render import LABEL
-from sloth.health.applications.effects import mark_effects
-from sloth.health.applications.rule import (
+from sloth.health.applications.root_causes import mark_effects
+from sloth.health.applications.rules import (
     build_missing_finding,
     build_workload_finding,
     check_app_workloads,
@@ -25,13 +25,13 @@ from sloth.health.applications.rule import (
 )
 from sloth.health.applications.verdict import Verdict, build_verdict
 from sloth.health.backups import find_volume_backup_times
+from sloth.health.cluster_view import ADDONS, View
 from sloth.health.finding import healthy, unknown
 from sloth.health.observation import PART_KINDS
-from sloth.health.pods import NAMESPACE, find_nodes_of_unready_pods
-from sloth.health.view import ADDONS, View
+from sloth.health.system_pods import NAMESPACE, find_nodes_of_unready_pods
 from sloth.kube.applying.inventory import members
+from sloth.kube.workloads.object_health import evaluate_ready_count
 from sloth.kube.workloads.problems import SEVERITIES
-from sloth.kube.workloads.verdict import evaluate_ready_count
 from sloth.kube.workloads.view import Map, part, text
 from sloth.model.finding import Finding, ObjectRef, create_evidence
 from sloth.model.record import Record

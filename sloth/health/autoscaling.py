@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
+from sloth.health.cluster_view import View
 from sloth.health.finding import UP, unknown, warning
-from sloth.health.view import View
 from sloth.model.autoscaling import AUTOSCALER as AREA
 from sloth.model.autoscaling import SERVE, find_autoscaler_spec, is_autoscaler_served_on_nodes
 from sloth.model.finding import Finding
 from sloth.model.maintenance import AUTOSCALER_REPORT, AUTOSCALER_SERVICE
 from sloth.model.spec import PoolSpec
-from sloth.model.words import format_short_list, make_printable, pluralize
+from sloth.model.text_formatting import format_short_list, make_printable, pluralize
 
 WAITING = "vitals.waiting"  # key of the answer to `build_pending_pods_query`
 PROBE = f"""if [ -e /etc/systemd/system/{AUTOSCALER_SERVICE} ]; then

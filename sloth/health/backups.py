@@ -6,26 +6,26 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Any
 
+from sloth.backup.bucket_protection import EXPLAIN, SHARED_KEY, describe_unversioned_bucket
 from sloth.backup.certificate import compute_fingerprint
-from sloth.backup.due import UNSCHEDULED_DAYS, compute_overdue_cutoff
+from sloth.backup.control_plane_storage import build_listing_command, is_on_control_plane
+from sloth.backup.integrity import list_intact_volume_backups
 from sloth.backup.last_drill import get_last_drill
-from sloth.backup.on_control_plane import build_listing_command, is_on_control_plane
-from sloth.backup.protection import EXPLAIN, SHARED_KEY, describe_unversioned_bucket
+from sloth.backup.overdue import UNSCHEDULED_DAYS, compute_overdue_cutoff
 from sloth.backup.recent import summarize_backups
-from sloth.backup.record import find_future_dated, get_current_keys, get_installed_schedule, get_last_location, has_backups
 from sloth.backup.scripts import CERTIFICATE, LIST_SENT, PROTECTION
-from sloth.backup.selection import describe_unmatched_hooks, get_scheduled_selection, list_required_claims
-from sloth.backup.state import list_intact_volume_backups
+from sloth.backup.state_entries import find_future_dated, get_current_keys, get_installed_schedule, get_last_location, has_backups
 from sloth.backup.timer import SEND, UNIT
+from sloth.backup.volume_selection import describe_unmatched_hooks, get_scheduled_selection, list_required_claims
 from sloth.backup.volumes import MAX_GIB
 from sloth.health import volumes
+from sloth.health.cluster_view import View
 from sloth.health.finding import BACK_UP, UP, healthy, warning
-from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity
 from sloth.model.spec import BackupSpec
-from sloth.model.volume_view import BackupCopy, Sources
-from sloth.model.words import format_age, format_short_list, format_size, pluralize
+from sloth.model.text_formatting import format_age, format_short_list, format_size, pluralize
+from sloth.model.volume_status import BackupCopy, Sources
 
 AREA = "backup"
 TIMER_PROBE = f"""echo "backup.result=$(systemctl show --value -p Result {UNIT}.service 2>/dev/null)"

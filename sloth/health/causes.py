@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from sloth.health.cluster_view import View
 from sloth.health.nodes import read_readiness
-from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity
 

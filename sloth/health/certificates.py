@@ -12,14 +12,14 @@ from dataclasses import dataclass
 from shlex import quote
 from typing import TYPE_CHECKING, Any
 
-from sloth.certificates.file import CertificateFile
+from sloth.certificates.certificate_file import CertificateFile
 from sloth.health.finding import RECOVER, RENEW, critical, healthy, unknown, warning
 from sloth.model.facts import Facts
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity, find_worst_severity
 
 if TYPE_CHECKING:
-    from sloth.health.view import View
+    from sloth.health.cluster_view import View
 
 DAY = 86400.0
 WARNING_DAYS = 30  # a kubelet renews its own long before

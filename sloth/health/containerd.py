@@ -6,7 +6,7 @@ import re
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import ResetsContainerd
-from sloth.health.damage import find_corruption_message
+from sloth.health.data_corruption import find_corruption_message
 from sloth.model.facts import Facts
 
 REPAIR_MARKER = "/var/lib/sloth/containerd-repair"  # exists until the node has its images again

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.analytics.limits import find_etcd_quota
-from sloth.health.damage import find_corruption_message
+from sloth.analytics.usage_limits import find_etcd_quota
+from sloth.health.cluster_view import ETCD_LOG, MEMBERS, STATUS, View
+from sloth.health.data_corruption import find_corruption_message
 from sloth.health.finding import RECOVER, UP, critical, healthy, unknown, warning
-from sloth.health.view import ETCD_LOG, MEMBERS, STATUS, View
 from sloth.model.finding import Finding, create_evidence
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 FULL_PERCENT = 80  # percent of the quota in use
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from sloth.health.view import View
-from sloth.mesh.survey import PING_SAMPLE_SIZE
+from sloth.health.cluster_view import View
+from sloth.mesh.node_facts import PING_SAMPLE_SIZE
 
 # Prints `ping.PEER=LAST LINE OF PING`, `cpu.used=PERCENT` during that second, and `memory.available=MIB`.
 # proc_stat(5): the first eight columns are all of the time; idle and iowait are the fourth and fifth.

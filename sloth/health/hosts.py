@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from math import ceil
 from statistics import median
 
+from sloth.health.cluster_view import View
 from sloth.health.finding import UP, critical, healthy, unknown, warning
 from sloth.health.nodes import read_kube_nodes
-from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK, MIN_FREE_DISK, SPARE_DISK
+from sloth.model.host_requirements import EVICTION_PERCENT, LARGE_DISK, MIN_FREE_DISK, SPARE_DISK
 from sloth.model.host_setup import is_setup_unfinished
 
 _MARGINS = {"disk": 10, "inodes": 5}  # percent between the warning and the eviction
@@ -87,7 +87,7 @@ def _check_boot_space(view: View, name: str) -> Iterator[Finding]:
 
 
 def _check_eviction_margin(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
-    from sloth.analytics.limits import (
+    from sloth.analytics.usage_limits import (
         find_eviction_reserve,
         list_eviction_signals,
         list_eviction_thresholds,

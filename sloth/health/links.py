@@ -7,13 +7,13 @@ from dataclasses import asdict, replace
 from typing import Any
 
 from sloth.errors import SlothError
+from sloth.health.cluster_view import View
 from sloth.health.finding import UP, Repair, critical, healthy, unknown, warning
-from sloth.health.view import View
-from sloth.mesh.link_pairs import NO_ROUTE_HINT, NOT_A_PEER, LinkState, evaluate_link, format_pairs, needs_all_pairs
+from sloth.mesh.link_health import NO_ROUTE_HINT, NOT_A_PEER, LinkState, evaluate_link, format_pairs, needs_all_pairs
 from sloth.mesh.links import read_linked_clusters
 from sloth.model.finding import Finding
 from sloth.model.record import Record
-from sloth.model.words import format_age, format_short_list, pluralize
+from sloth.model.text_formatting import format_age, format_short_list, pluralize
 
 AREA = "links"
 

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.backup.due import compute_overdue_cutoff
-from sloth.backup.selection import is_selected
-from sloth.catalogue.snapshots import supports_snapshots
+from sloth.addon_manager.snapshots import supports_snapshots
+from sloth.backup.overdue import compute_overdue_cutoff
+from sloth.backup.volume_selection import is_selected
 from sloth.health.backups import AREA
+from sloth.health.cluster_view import View
 from sloth.health.finding import UP, critical, healthy, warning
 from sloth.health.nodes import check_balancer_exclusion
-from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.managed import GROUP_LABEL
-from sloth.model.words import format_age
+from sloth.model.text_formatting import format_age
 
 
 def check_control_plane(view: View) -> Iterator[Finding]:

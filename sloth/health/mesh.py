@@ -8,15 +8,15 @@ from itertools import combinations
 from math import comb
 from typing import Any
 
+from sloth.health.cluster_view import View
 from sloth.health.finding import UP, critical, healthy, unknown, warning
 from sloth.health.tailnet import check_tailnet, is_on_tailnet, iter_tailnet_pair_rows
-from sloth.health.trusted import check_trusted_network, describe_pod_route
-from sloth.health.view import View
-from sloth.mesh.survey import PING_SAMPLE_SIZE, find_new_address, has_foreign_address
-from sloth.mesh.ways import explain_no_direct_route, relays_between, sends_keepalives
+from sloth.health.trusted_network import check_trusted_network, describe_pod_route
+from sloth.mesh.node_facts import PING_SAMPLE_SIZE, find_new_address, has_foreign_address
+from sloth.mesh.routes import explain_no_direct_route, relays_between, sends_keepalives
 from sloth.model.finding import Finding
 from sloth.model.node import Node
-from sloth.model.words import format_short_list, pluralize
+from sloth.model.text_formatting import format_short_list, pluralize
 from sloth.node_setup.private_address import lacks_private_address
 
 MAX_HANDSHAKE_AGE = (

@@ -6,18 +6,18 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from sloth.backup.due import GRACE_SECONDS, MISSED_RUNS, compute_overdue_cutoff
+from sloth.backup.integrity import STATES
 from sloth.backup.node_files import COPY_VOLUMES
+from sloth.backup.overdue import GRACE_SECONDS, MISSED_RUNS, compute_overdue_cutoff
 from sloth.backup.recent import RecentBackups
-from sloth.backup.record import get_installed_schedule, get_keyring
 from sloth.backup.scripts import JUDGED, RUN, SPOOL, render_template
-from sloth.backup.state import STATES
+from sloth.backup.state_entries import get_installed_schedule, get_keyring
 from sloth.backup.timer import UNIT, UNITS
 from sloth.health import certificates, etcd, gauges
 from sloth.health.backups import find_volume_backup_times
+from sloth.health.cluster_view import View
 from sloth.health.nodes import read_readiness
 from sloth.health.report import assess_health
-from sloth.health.view import View
 from sloth.model.record import Record
 from sloth.model.severity import Severity
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from shlex import quote
 
-from sloth.certificates.file import CertificateFile
+from sloth.certificates.certificate_file import CertificateFile
 from sloth.health import certificates
 from sloth.model.step import Do, Put, Step
-from sloth.node_setup.text import Texts
+from sloth.node_setup.file_templates import Texts
 
 ADDON = "monitoring"
 FILE = "/run/node-metrics/sloth.prom"  # where the addon's node-exporter looks

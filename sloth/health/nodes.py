@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
+from sloth.health.cluster_view import NODES, View
 from sloth.health.containerd import find_damage
 from sloth.health.finding import RECOVER, UP, Repair, build_repair, critical, healthy, unknown, warning
-from sloth.health.silence import explain_unreachable
-from sloth.health.view import NODES, View
-from sloth.kube.workloads.verdict import list_pressures
+from sloth.health.unreachable import explain_unreachable
+from sloth.kube.workloads.object_health import list_pressures
 from sloth.model.finding import Finding
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL
-from sloth.model.registration import list_unregistered_nodes
+from sloth.model.unregistered_nodes import list_unregistered_nodes
 
 _DELETED = "deleted"
 # Tab-separated, one node per line, for `kubectl -o jsonpath`; `parse_kube_nodes` parses it.

@@ -6,12 +6,12 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from sloth.health.tally import Tally
+from sloth.health.request_counts import Tally
 from sloth.model.finding import Finding, ObjectRef
 from sloth.model.record import Deploy, FailedDeploy
 
 if TYPE_CHECKING:
-    from sloth.applications.issuance import Issuance
+    from sloth.applications.certificate_issuance import Issuance
 
 # Beside its Deployments and StatefulSets, an application must have each object of these kinds that was applied.
 PART_KINDS = ("CronJob", "Service", "Ingress", "PersistentVolumeClaim", "Secret", "ConfigMap", "IngressRouteTCP")

@@ -7,17 +7,17 @@ from dataclasses import dataclass, field
 
 from sloth.backup import recent
 from sloth.backup.last_drill import LastDrill, get_last_drill
-from sloth.backup.record import get_installed_schedule
+from sloth.backup.state_entries import get_installed_schedule
 from sloth.health import gauges
 from sloth.health.addons import judge_applications
 from sloth.health.applications.verdict import Verdict
 from sloth.health.backups import describe_backups, explain_restore_risk
+from sloth.health.cluster_view import View
 from sloth.health.etcd import count_spare_members, find_leader_name, read_members
+from sloth.health.maintenance import MaintenanceSummary, describe_maintenance_runs
 from sloth.health.mesh import find_relayed_pairs, list_pair_rows, list_reported_pairs
 from sloth.health.nodes import read_readiness
 from sloth.health.report import assess_health
-from sloth.health.rounds import MaintenanceSummary, describe_maintenance_runs
-from sloth.health.view import View
 from sloth.model.change import RunOperation
 from sloth.model.finding import Evidence, Finding
 from sloth.model.managed import Member

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.health.autoscaling import list_scaling_nodes
+from sloth.health.cluster_view import View
 from sloth.health.rules import RULES
-from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity, find_worst_severity
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from sloth.health.cluster_view import View
 from sloth.health.finding import UP, Repair, build_repair, warning
-from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.words import format_short_list, pluralize
+from sloth.model.text_formatting import format_short_list, pluralize
 
 # A kubelet that cannot take its lock at logind only logs that (kubernetes#107043).
 SHUTDOWN_PROBE = """if grep -qs '^shutdownGracePeriod: [1-9]' /etc/sloth/kubelet.d/10-sloth.conf \\

@@ -10,22 +10,22 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 
-from sloth.health import autoscaling, backups, database_logs, hosts, managed, operations, risks, rounds
+from sloth.health import autoscaling, backup_wal, backups, hosts, maintenance, managed, risks, unfinished_operations
 from sloth.health.addons import check_addons
-from sloth.health.balancers import check_addresses, check_source_ranges
+from sloth.health.backup_holds import check_stopped_workloads
 from sloth.health.certificates import certificates
-from sloth.health.clients import check_clients
+from sloth.health.cluster_view import View
 from sloth.health.etcd import check_etcd
-from sloth.health.holds import check_stopped_workloads
 from sloth.health.links import check_linked_states, check_links
+from sloth.health.load_balancers import check_addresses, check_source_ranges
 from sloth.health.mesh import SAMPLED_PROBE, check_mesh
+from sloth.health.mesh_clients import check_clients
 from sloth.health.nodes import check_machines, check_nodes
-from sloth.health.pods import check_crashes
-from sloth.health.system import check_kube_system
-from sloth.health.view import View
+from sloth.health.system_pods import check_crashes
+from sloth.health.system_workloads import check_kube_system
 from sloth.health.virtual_ip import check_virtual_ip
 from sloth.health.volumes import check_volumes
-from sloth.mesh.survey import SURVEY
+from sloth.mesh.node_facts import SURVEY
 from sloth.model.finding import Finding
 
 # Kinds of clusters.
@@ -84,19 +84,19 @@ RULES = (
     Rule(backups.check_age),
     Rule(backups.check_pvc_backups),
     Rule(managed.check_pvc_backups, kinds=MANAGED),
-    Rule(database_logs.check_wal_archives, probe=database_logs.PROBE),
+    Rule(backup_wal.check_wal_archives, probe=backup_wal.PROBE),
     Rule(backups.check_sizes),
     Rule(backups.check_key_export),
     Rule(backups.check_drill),
-    Rule(operations.check_unfinished, kinds=EVERY),
-    Rule(operations.check_restores),
-    Rule(rounds.check_maintenance, probe=rounds.PROBE, kinds=EVERY),
+    Rule(unfinished_operations.check_unfinished, kinds=EVERY),
+    Rule(unfinished_operations.check_restores),
+    Rule(maintenance.check_maintenance, probe=maintenance.PROBE, kinds=EVERY),
     Rule(risks.check_control_plane_count, counts=False),
     Rule(backups.check_unscheduled, counts=False),
     Rule(backups.check_new_pvcs, counts=False),
     Rule(backups.check_hooks, counts=False),
     Rule(backups.check_database_hooks, counts=False, endangers_restore=False),
-    Rule(database_logs.check_missing_wal_archives, probe=database_logs.PROBE, counts=False),
+    Rule(backup_wal.check_missing_wal_archives, probe=backup_wal.PROBE, counts=False),
     Rule(backups.check_pruning, counts=False, endangers_restore=False),
     Rule(backups.check_offsite_location, counts=False),
     Rule(backups.check_bucket_protection, probe=backups.TIMER_PROBE, counts=False),

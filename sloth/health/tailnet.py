@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from itertools import combinations
 from typing import Any
 
+from sloth.health.cluster_view import View
 from sloth.health.finding import UP, critical, healthy, unknown, warning
-from sloth.health.view import View
-from sloth.mesh.tailscale.host import SCRIPT
+from sloth.mesh.tailscale.node_steps import SCRIPT
 from sloth.mesh.tailscale.state import find_unrouted_nodes, is_carrying_traffic, read_peers
 from sloth.model.finding import Finding
 from sloth.model.spec import TAILSCALE_MTU

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from sloth.health.cluster_view import View
 from sloth.health.finding import healthy, unknown, warning
-from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.updates import Updates
-from sloth.model.words import pluralize
+from sloth.model.os_updates import Updates
+from sloth.model.text_formatting import pluralize
 
 AREA = "updates"
 STALE_DAYS = 7

@@ -6,18 +6,18 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from sloth.backup.claim_notes import list_volumes_being_replaced
-from sloth.backup.coverage import END, Claim, parse_claims, parse_persistent_volumes, read_claim_labels
+from sloth.backup.lost_volumes import list_volumes_being_replaced
+from sloth.backup.pvc_coverage import END, Claim, parse_claims, parse_persistent_volumes, read_claim_labels
 from sloth.backup.volumes import parse_directory_listing
+from sloth.health.cluster_view import FOLDERS, VOLUMES, View
 from sloth.health.finding import critical, healthy, unknown, warning
 from sloth.health.nodes import read_kube_nodes
-from sloth.health.view import FOLDERS, VOLUMES, View
-from sloth.model.copies import COPY_OF, INSTANCE_OF, SPOOL_OF
 from sloth.model.finding import Finding
-from sloth.model.secret_guesses import note_object_names
+from sloth.model.guessable_secrets import note_object_names
+from sloth.model.replicated_volumes import COPY_OF, INSTANCE_OF, SPOOL_OF
+from sloth.model.text_formatting import pluralize
 from sloth.model.volume import Volume, is_local_volume, parse_persistent_volume
-from sloth.model.volume_view import Sources, VolumeView, find_pool_mounts, list_nodes_with_disks, suggest_recovery_command
-from sloth.model.words import pluralize
+from sloth.model.volume_status import Sources, VolumeView, find_pool_mounts, list_nodes_with_disks, suggest_recovery_command
 
 
 def read_local_volumes(view: View) -> list[Volume] | None:

@@ -8,12 +8,12 @@ from __future__ import annotations
 import hashlib
 import json
 
-from sloth.k3s_family.further_config import list_agent_fetched_settings
+from sloth.k3s_family.extra_config import list_agent_fetched_settings
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Step
-from sloth.node_setup.marks import mark_path, read_mark, write_mark
+from sloth.node_setup.node_markers import mark_path, read_mark, write_mark
 
 _MARK = "server-settings"
 _UNKNOWN = "unknown"

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.certificates.file import EARLY_RENEWAL_DAYS, CertificateFile
-from sloth.k3s_family.state import wait_until_ready
+from sloth.certificates.certificate_file import EARLY_RENEWAL_DAYS, CertificateFile
+from sloth.k3s_family.node_state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Do, Script
-from sloth.node_setup.admin import WHY
+from sloth.node_setup.admin_access import WHY
 
 _LEAVES = {
     "admin": "client-admin",

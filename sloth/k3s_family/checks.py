@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth.errors import ConfigError, SlothError
-from sloth.k3s_family.further_config import find_config_problems
+from sloth.k3s_family.extra_config import find_config_problems
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.spec import ClusterSpec
 from sloth.node_setup.hardening import hardening_problems
 from sloth.node_setup.health_flags import health_flag_problems
-from sloth.node_setup.own_flags import OWN_FLAGS
+from sloth.node_setup.reserved_flags import OWN_FLAGS
 
 # Besides those of every distribution: what the supervisor itself says to the API server.
 _MANAGED_FLAGS = {**OWN_FLAGS, "apiServer": OWN_FLAGS["apiServer"] | {"advertise-port", "encryption-provider-config"}}

@@ -9,17 +9,17 @@ from __future__ import annotations
 from shlex import quote
 
 from sloth.backup.aside import delete_old_data_step, reset_step
+from sloth.k3s_family.node_state import wait_until_ready
 from sloth.k3s_family.prepare import TEXTS
-from sloth.k3s_family.state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.node_state import NodeState
+from sloth.model.node_restore_layout import NodeState
 from sloth.model.step import Do, Script
-from sloth.node_setup.disks import forget_pod_addresses, mount_functions, node_files
+from sloth.node_setup.data_disks import forget_pod_addresses, mount_functions, node_files
+from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.hardening import hardening_paths
-from sloth.node_setup.sweep import sweep_network
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.network_cleanup import sweep_network
 
 
 def render_stop_script(variant: K3sVariant) -> str:

@@ -12,20 +12,20 @@ from collections.abc import Mapping
 from ipaddress import ip_network
 from typing import Any
 
-from sloth.catalogue.bundled import build_disable_settings, list_running_components
-from sloth.files.yaml_text import yaml_text
-from sloth.k3s_family.further_config import build_extra_settings
+from sloth.addon_manager.bundled_components import build_disable_settings, list_running_components
+from sloth.files.yaml_writer import yaml_text
+from sloth.k3s_family.extra_config import build_extra_settings
 from sloth.k3s_family.hardening import has_own_authentication, refuses_anonymous
 from sloth.k3s_family.registration import list_certificate_names
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.bundled import parse_disable_list
+from sloth.model.bundled_components import parse_disable_list
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.spec import ClusterSpec
 from sloth.node_setup.credential_provider import credential_provider_flags
 from sloth.node_setup.hardening import component_flags
 from sloth.node_setup.kube_proxy import find_lan_address, kube_proxy_settings
-from sloth.node_setup.nodes import RESOLVER, format_taint, kubelet_file, kubelet_settings, own_labels, taints
+from sloth.node_setup.node_settings import RESOLVER, format_taint, kubelet_file, kubelet_settings, own_labels, taints
 
 API_FILES = "/etc/sloth/apiserver"
 AUTHENTICATION = f"{API_FILES}/authentication.yaml"

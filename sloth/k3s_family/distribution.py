@@ -6,8 +6,8 @@ from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar
 
-from sloth.certificates.file import CertificateFile
-from sloth.certificates.rotation import Rotation
+from sloth.certificates.ca_rotation import Rotation
+from sloth.certificates.certificate_file import CertificateFile
 from sloth.certificates.token_keys import TokenKeys
 from sloth.certificates.token_renewal import renew_token_files, renew_token_secrets, restart_network_pods
 from sloth.contracts.distribution import Distribution, JoinInfo
@@ -15,25 +15,25 @@ from sloth.errors import SlothError
 from sloth.etcd.access import EtcdAccess
 from sloth.k3s_family import (
     agents,
-    authorities,
     bootstrap,
+    ca_rotation,
     certs,
     checks,
     clean,
+    create_or_join,
     encryption,
-    member,
     releases,
     restore,
-    token_keys,
+    service_account_keys,
     upgrade,
 )
-from sloth.k3s_family import tokens as token_rotation
+from sloth.k3s_family import join_tokens as token_rotation
 from sloth.k3s_family.config import list_disabled_components
 from sloth.k3s_family.external_address import remove_stale_addresses
-from sloth.k3s_family.further_config import CONFIG_SCHEMA
+from sloth.k3s_family.extra_config import CONFIG_SCHEMA
+from sloth.k3s_family.node_state import build_removed_condition, start_supervisor
 from sloth.k3s_family.prepare import TEXTS, build_prepare_steps, build_restart_step
 from sloth.k3s_family.releases import Downloads, Release
-from sloth.k3s_family.state import build_removed_condition, start_supervisor
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.artifact import Need
 from sloth.model.cis import CisLayout
@@ -41,14 +41,14 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.join_tokens import JoinTokens
 from sloth.model.node import Node
-from sloth.model.node_state import NodeState
+from sloth.model.node_restore_layout import NodeState
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, Role
 from sloth.model.step import Do, Retry, Script, Step
 from sloth.node_setup.audit_log import audit_log_path
 from sloth.node_setup.hardening import HARDENING_OPTIONS
 from sloth.node_setup.host import HOST_TOOLS
-from sloth.node_setup.kubectl.leave import leave
+from sloth.node_setup.kubectl.remove_node import leave
 
 
 class K3sFamily(Distribution):
@@ -147,13 +147,13 @@ class K3sFamily(Distribution):
         return [begin if step.title == begin.title else step for step in self.prepare(node, cluster)]
 
     def first_server(self, node: Node, cluster: Cluster) -> Script[None]:
-        return member.create_cluster(node, cluster, self.variant, self.founding)
+        return create_or_join.create_cluster(node, cluster, self.variant, self.founding)
 
     def join_info(self, node: Node, cluster: Cluster) -> Script[JoinInfo]:
-        return member.join_info(node, cluster, self.variant)
+        return create_or_join.join_info(node, cluster, self.variant)
 
     def join(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
-        return member.join_cluster(node, cluster, info, self.variant)
+        return create_or_join.join_cluster(node, cluster, info, self.variant)
 
     def settle(self, server: Node, cluster: Cluster) -> Script[None]:
         return self.variant.settling(list_disabled_components(cluster.spec)).settle(cluster)
@@ -177,7 +177,7 @@ class K3sFamily(Distribution):
 
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
         """The administrator's kubeconfig. Its server is the node itself, which the caller replaces."""
-        return member.read_admin_kubeconfig(self.variant)
+        return create_or_join.read_admin_kubeconfig(self.variant)
 
     def etcd_access(self) -> EtcdAccess:
         return self.variant.etcd
@@ -223,37 +223,37 @@ class K3sFamily(Distribution):
         return f"{self.variant.data}/server/tls/client-ca"
 
     def authorities(self) -> Mapping[str, str]:
-        return authorities.list_ca_paths(self.variant, "crt")
+        return ca_rotation.list_ca_paths(self.variant, "crt")
 
     def authority_keys(self) -> Mapping[str, str]:
-        return authorities.list_ca_paths(self.variant, "key")
+        return ca_rotation.list_ca_paths(self.variant, "key")
 
     def has_authorities(self, node: Node, rotation: Rotation) -> Script[bool]:
-        return authorities.has_ca_bundle(node, rotation, self.variant)
+        return ca_rotation.has_ca_bundle(node, rotation, self.variant)
 
     def apply_authorities(self, node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-        return authorities.apply_ca_bundle(node, cluster, rotation, self.variant)
+        return ca_rotation.apply_ca_bundle(node, cluster, rotation, self.variant)
 
     def spread_authorities(self, server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-        return authorities.distribute_ca_bundle(rotation, self.variant)
+        return ca_rotation.distribute_ca_bundle(rotation, self.variant)
 
     def read_token_keys(self) -> Script[TokenKeys]:
-        return token_keys.read_keys(self.variant)
+        return service_account_keys.read_keys(self.variant)
 
     def apply_token_keys(self, node: Node, trusted: frozenset[str], key: Secret | None) -> Script[None]:
-        return token_keys.apply_keys(node, trusted, key, self.variant)
+        return service_account_keys.apply_keys(node, trusted, key, self.variant)
 
     def renew_token_secrets(self) -> Script[list[str]]:
         return renew_token_secrets(self.variant.admin)
 
     def renew_pod_tokens(self, node: Node, cluster: Cluster) -> Script[list[str]]:
-        return renew_token_files(token_keys.restart_kubelet(node, cluster.spec.network.cni, self.variant))
+        return renew_token_files(service_account_keys.restart_kubelet(node, cluster.spec.network.cni, self.variant))
 
     def restart_network_pods(self, node: Node, *, waits: bool) -> Script[None]:
         return restart_network_pods(node, self.variant.admin, waits=waits)
 
     def token_keys_path(self) -> str:
-        return token_keys.get_keys_path(self.variant)
+        return service_account_keys.get_keys_path(self.variant)
 
     def unseal_token_keys(self, token: str, values: Sequence[bytes]) -> bytes:
         return bootstrap.decrypt_bootstrap_file("ServiceKey", token, values)

@@ -14,13 +14,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth.errors import KubernetesError
+from sloth.k3s_family.node_state import wait_until_ready
 from sloth.k3s_family.prepare import build_restart_step
-from sloth.k3s_family.state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Script, Wait, run_steps
-from sloth.node_setup.admin import WHY
+from sloth.node_setup.admin_access import WHY
 
 _REENCRYPT_TIMEOUT = 3600.0  # seconds: some five Secrets are rewritten in a second
 _NEXT = {"start": "prepare", "reencrypt_finished": "prepare", "prepare": "rotate", "rotate": "reencrypt"}

@@ -7,10 +7,10 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.spec import OWN_AUTHENTICATION_FLAGS
 from sloth.model.step import Do, Put, Step
-from sloth.node_setup.balancer import BALANCER_UNIT, HealthCheck
+from sloth.node_setup.api_balancer import BALANCER_UNIT, HealthCheck
+from sloth.node_setup.file_templates import Texts
 from sloth.node_setup.hardening import is_cis
 from sloth.node_setup.host import host_packages
-from sloth.node_setup.text import Texts
 
 _SCRIPT = "/usr/local/lib/sloth/cis"
 

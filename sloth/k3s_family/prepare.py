@@ -13,8 +13,8 @@ from dataclasses import replace
 from shlex import quote
 from typing import Any
 
-from sloth.certificates.file import LIFETIME_DAYS
-from sloth.contracts.delivery import IMPORT, deliver
+from sloth.certificates.certificate_file import LIFETIME_DAYS
+from sloth.contracts.artifact_delivery import IMPORT, deliver
 from sloth.k3s_family.agents import record_agent_settings
 from sloth.k3s_family.config import (
     AUTHENTICATION,
@@ -23,30 +23,30 @@ from sloth.k3s_family.config import (
     render_containerd_config,
     render_kubelet_config,
 )
-from sloth.k3s_family.further_config import has_secrets, read_config
+from sloth.k3s_family.extra_config import has_secrets, read_config
 from sloth.k3s_family.hardening import build_hardening_steps, build_health_check, refuses_anonymous
+from sloth.k3s_family.node_state import build_removed_condition
 from sloth.k3s_family.proxy import build_proxy_steps
 from sloth.k3s_family.registration import list_balancer_ports, list_join_address_steps
 from sloth.k3s_family.releases import keeps_images_pinned
-from sloth.k3s_family.state import build_removed_condition
 from sloth.k3s_family.variant import CONTAINERD, K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Put, Step
-from sloth.node_setup.admin import WHY
+from sloth.node_setup.admin_access import WHY
+from sloth.node_setup.api_balancer import balancer_steps
 from sloth.node_setup.authentication import authentication_text
-from sloth.node_setup.balancer import balancer_steps
 from sloth.node_setup.credential_provider import credential_provider_files, credential_provider_steps
-from sloth.node_setup.disks import disk_steps
+from sloth.node_setup.data_disks import disk_steps
+from sloth.node_setup.file_templates import HOSTING, Texts
 from sloth.node_setup.hardening import api_server_files, private_mode
 from sloth.node_setup.host import HOST_TOOLS, host_kernel, host_packages
-from sloth.node_setup.network import pod_network_steps
 from sloth.node_setup.node_artifacts import list_node_artifacts
-from sloth.node_setup.outbound import runtime_unit_lines
+from sloth.node_setup.pod_network import pod_network_steps
+from sloth.node_setup.proxy_and_certificates import runtime_unit_lines
 from sloth.node_setup.registries import file_with_logins, render_registries_yaml
-from sloth.node_setup.text import HOSTING, Texts
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.systemd_unit import Unit
 
 TEXTS = Texts(__package__)
 RESTART = "/usr/local/lib/sloth/restart-server"

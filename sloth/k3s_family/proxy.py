@@ -15,9 +15,9 @@ from sloth.model.node import Node
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Put, Step
-from sloth.node_setup.outbound import render_ca_digest_comment, runtime_settings
-from sloth.node_setup.text import Texts
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.file_templates import Texts
+from sloth.node_setup.proxy_and_certificates import render_ca_digest_comment, runtime_settings
+from sloth.node_setup.systemd_unit import Unit
 
 FORWARDER_ADDRESS = "127.0.0.1:6447"
 FORWARDER_CONFIG = "/etc/sloth/proxy-login.cfg"

@@ -7,13 +7,13 @@ pkg/agent/proxy/apiproxy.go). Servers and K3s' agents derive nothing from the ad
 
 from __future__ import annotations
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.node import Node
 from sloth.model.step import Step
-from sloth.node_setup.balancer import API_PORT, Front
+from sloth.node_setup.api_balancer import API_PORT, Front
 from sloth.node_setup.migrations.join_address import update_join_address
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.systemd_unit import Unit
 
 # Not 127.0.0.1: there the agent itself has port 6443, and it replaces that join address by one server's
 # (k3s-io/k3s pkg/agent/tunnel/tunnel.go).

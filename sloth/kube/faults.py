@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 
 from sloth.errors import KubernetesError, UsageError
+from sloth.model.guessable_secrets import is_for_member
 from sloth.model.secret import MASK, knows_guessable_value
-from sloth.model.secret_guesses import is_for_member
 
 _REQUEST_WORDS = re.compile(r"(get|list|watch|create|replace|patch|apply|delete|log of) ([a-z][\w.-]*)(?= |$)")  # Resource.words
 _WITHOUT_VALUES = (404, 409, 410, 429)  # their messages have only names

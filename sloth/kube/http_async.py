@@ -141,7 +141,7 @@ def settings(
         except ValueError as error:
             raise broken(connection.name, f"`proxy-url`: {error}") from error
     if connection.route:
-        from sloth.kube.routed import create_route_transport
+        from sloth.kube.route_transport import create_route_transport
 
         chosen["transport"] = create_route_transport(connection.route, chosen)
     return chosen

@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 import msgspec
 
 from sloth.errors import UsageError
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.kube.connection import Connection
 from sloth.kube.kubeconfig_fields import broken, read_data_or_file
 from sloth.model.secret import Secret
@@ -277,7 +277,7 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
         name=name,
     )
     if cluster.get("extensions") and server.startswith("https://"):
-        from sloth.kube.spare_servers import find_failover_route
+        from sloth.kube.api_failover import find_failover_route
 
         found = replace(found, route=find_failover_route(server, cluster))
     if user.get("exec") or user.get("auth-provider") or user.get("as"):

@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from sloth.files.durable import rewrite_file
+from sloth.files.atomic_write import rewrite_file
 from sloth.files.encoding import decode_file, encode_file
 from sloth.files.yaml_edit import YamlEditor
 

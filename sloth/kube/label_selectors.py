@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.kube.workloads.listing import selects
+from sloth.kube.workloads.object_relations import selects
 
 _TERM = re.compile(r"\s*(!?)\s*([\w./-]+)\s*(?:(==?|!=|\s(?:not)?in(?=[\s(]))\s*(?:\(([^()]*)\)|([\w.-]*)))?\s*")
 

@@ -6,7 +6,7 @@ from contextlib import suppress
 from http import HTTPStatus
 
 from sloth.errors import UsageError
-from sloth.kube.calls import Call
+from sloth.kube.generator_calls import Call
 from sloth.kube.json_patch import apply_json_patch
 from sloth.kube.request import parse_request_subject
 from sloth.kube.strategic_merge import PatchError

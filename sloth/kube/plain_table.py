@@ -13,7 +13,7 @@ def format_cell(value: object) -> str:
     text = "<none>" if value is None else str(value)
     if text.isprintable():
         return text
-    from sloth.model.words import make_printable
+    from sloth.model.text_formatting import make_printable
 
     return make_printable(text.replace("\n", " ").replace("\t", " "))
 

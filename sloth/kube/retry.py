@@ -15,7 +15,7 @@ import msgspec
 
 from sloth.kube.request import is_dry_run, parse_request_subject
 from sloth.kube.wire import Answer, Broken, Request
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 _RETRYABLE_STATUSES = frozenset({429, 502, 503, 504})
 _NOT_STARTED_STATUSES = frozenset({429, 503})  # the server says that it did not begin: safe for every request

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 _WARNING = re.compile(r'(?:^|,)\s*299 \S+ "((?:[^"\\]|\\.)*)"')
 

@@ -10,7 +10,7 @@ import copy
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from sloth.kube.shape import MergeSchema, get_builtin_merge_schema
+from sloth.kube.merge_schema import MergeSchema, get_builtin_merge_schema
 
 _PATCH = "$patch"
 _RETAIN = "$retainKeys"

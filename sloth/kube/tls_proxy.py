@@ -8,7 +8,7 @@ import threading
 from concurrent.futures import Future
 from contextlib import suppress
 
-from sloth.net.trust import create_tls_context
+from sloth.net.tls_trust import create_tls_context
 
 _SIZE = 64 * 1024
 

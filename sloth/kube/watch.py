@@ -19,7 +19,7 @@ from sloth.kube.faults import ApiError, build_error_from_status
 from sloth.kube.resource import Resource, format_object_key
 from sloth.kube.retry import DEFAULT, Policy
 from sloth.kube.wire import JSON, Object, Pause, Request
-from sloth.model.secret_guesses import note_object_names
+from sloth.model.guessable_secrets import note_object_names
 
 SERVER_SECONDS = (240, 300)  # the server ends a watch after a time in this range, so that watches do not end all at once
 

@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.config.templates import MAINTENANCE_LINE, render_starter_spec
+from sloth.config.starter_specs import MAINTENANCE_LINE, render_starter_spec
 from sloth.contracts.managed import Managed
-from sloth.files.yaml_text import format_yaml_line
-from sloth.managed.support import find_service_support
+from sloth.files.yaml_writer import format_yaml_line
+from sloth.managed.version_support import find_service_support
 from sloth.model.spec import ClusterSpec
 
 

@@ -7,22 +7,22 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.apply_set import SET_NAMESPACE
-from sloth.catalogue.folder import has_pods
+from sloth.addon_manager.apply_set import SET_NAMESPACE
+from sloth.addon_manager.definition import has_pods
 from sloth.errors import Interrupted, SlothError
-from sloth.health import addons, balancers, pods, system
-from sloth.health.view import Managed, ManagedClaim, PoolCount, View
-from sloth.kube.workloads.verdict import count_pods
-from sloth.managed.claims import list_claims
-from sloth.managed.cloud import current_layout, list_unrecorded_pools, require_recorded_cluster
+from sloth.health import addons, load_balancers, system_pods, system_workloads
+from sloth.health.cluster_view import Managed, ManagedClaim, PoolCount, View
+from sloth.kube.workloads.object_health import count_pods
+from sloth.managed.api_connection import ReachApi
+from sloth.managed.claim_backups import list_claims
+from sloth.managed.cluster_phases import current_layout, list_unrecorded_pools, require_recorded_cluster
 from sloth.managed.layout import find_service_and_cloud, parse_minor_version
 from sloth.managed.nodes import count_ready
 from sloth.managed.pools import ListMembers
-from sloth.managed.reach import ReachApi
-from sloth.managed.support import find_support
+from sloth.managed.version_support import find_support
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.server import build_api_request
+from sloth.phases.find_server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -117,12 +117,12 @@ def _describe_cluster(cluster: Cluster) -> Managed:
 
 
 def _list_system_objects(client: Client, _say: object) -> list[dict[str, Any]]:
-    return [item for kind in system.KINDS for item in client.list(kind, pods.NAMESPACE)]
+    return [item for kind in system_workloads.KINDS for item in client.list(kind, system_pods.NAMESPACE)]
 
 
 def _list_balancers(client: Client, _say: object) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
-    services = client.list("services", "*", fields=balancers.SERVICE_FIELDS)
-    return services, client.list("events", "*", fields=balancers.EVENT_FIELDS) if services else []
+    services = client.list("services", "*", fields=load_balancers.SERVICE_FIELDS)
+    return services, client.list("events", "*", fields=load_balancers.EVENT_FIELDS) if services else []
 
 
 def _list_addon_workloads(client: Client, _say: object) -> list[list[str]]:

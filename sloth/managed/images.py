@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
+from sloth.artifacts.mirror_layout import Variant
 from sloth.errors import MachinesError
 from sloth.managed.layout import read_layout
 from sloth.model.artifact import Artifact
@@ -17,7 +17,7 @@ from sloth.model.spec import ClusterSpec
 
 def find_digest(ref: str, spec: ClusterSpec) -> str:
     """Return the digest of the image's index, which is valid for every architecture. Raises MachinesError."""
-    from sloth.artifacts.fetch import Http, Refused, tls_context
+    from sloth.artifacts.http_download import Http, Refused, tls_context
     from sloth.artifacts.registry_pull import fetch_digest
 
     try:

@@ -12,7 +12,7 @@ from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.managed import Managed
 from sloth.errors import ConfigError, InternalError
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.model.managed import GROUP_LABEL, POOL_LABEL, ManagedPlan, NodePool, SeenCluster
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, PoolSpec

@@ -7,12 +7,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sloth.errors import KubernetesError
-from sloth.kube.workloads.verdict import is_node_ready
+from sloth.kube.workloads.object_health import is_node_ready
 from sloth.managed.layout import find_newest_minor, parse_minor_version
-from sloth.model.limits import stretched
 from sloth.model.managed import GROUP_LABEL, POOL_LABEL, Member, NodePool
 from sloth.model.node import CORDONED_ANNOTATION, NO_BALANCERS_LABEL
 from sloth.model.spec import ClusterSpec
+from sloth.model.timeout_factor import stretched
 from sloth.phases.drain import DEFAULT_DRAIN_TIMEOUT, build_drain_rules, refuse_container_file_loss
 
 if TYPE_CHECKING:

@@ -7,15 +7,15 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.errors import Interrupted, SlothError
+from sloth.managed.api_connection import ReachApi
 from sloth.managed.layout import Layout
 from sloth.managed.nodes import list_members
-from sloth.managed.reach import ReachApi
 from sloth.model.cluster import Cluster
 from sloth.model.managed import Member, NodePool
 from sloth.model.outage import Join, Leave, NodeStep, Outages
 from sloth.model.phase import PhaseRequest
-from sloth.phases.outages import predict_workload_outages
-from sloth.phases.server import build_api_request
+from sloth.phases.find_server import build_api_request
+from sloth.phases.nodes.outages import predict_workload_outages
 
 
 def predict_layout_outages(cluster: Cluster, layout: Layout) -> Generator[PhaseRequest, Any, Outages]:

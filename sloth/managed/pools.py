@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
-from sloth.managed.cloud import apply_layout
+from sloth.managed.cluster_phases import apply_layout
 from sloth.managed.layout import read_layout
 from sloth.managed.nodes import Say, count_ready, drain_members, list_members, wait_until_ready
 from sloth.model.cluster import Cluster
@@ -16,10 +16,10 @@ from sloth.model.managed import Member, NodePool
 from sloth.model.outage import Join, Leave
 from sloth.model.phase import PhaseRun
 from sloth.model.spec import ClusterSpec
+from sloth.phases.find_server import build_api_request
+from sloth.phases.nodes.await_replacements import wait_for_daemon_sets
+from sloth.phases.nodes.zone_guard import require_nodes_in_disk_zones
 from sloth.phases.pod_security import warn_refused_workloads
-from sloth.phases.server import build_api_request
-from sloth.phases.successors import wait_for_daemon_sets
-from sloth.phases.zone_guard import require_nodes_in_disk_zones
 
 if TYPE_CHECKING:
     from sloth.kube import Client

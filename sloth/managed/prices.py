@@ -6,15 +6,15 @@ from collections.abc import Generator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.clouds.places import Placement
+from sloth.clouds.pool_matching import Placement
 from sloth.clouds.prices import make_bill_item
 from sloth.managed.layout import Layout, find_service_and_cloud, read_layout
-from sloth.model.bill import Bill, BillItem
 from sloth.model.cloud import PriceList, Wanted
 from sloth.model.cluster import Cluster
+from sloth.model.cost_estimate import Bill, BillItem
 from sloth.model.managed import NodePool
 from sloth.model.phase import AtService, PhaseRequest
-from sloth.phases.purchase import Fallback, announce_fallbacks, announce_purchase
+from sloth.phases.machines.purchase import Fallback, announce_fallbacks, announce_purchase
 
 
 def announce_bill(cluster: Cluster, layout: Layout) -> Generator[PhaseRequest, Any, Bill | None]:

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import msgspec
 
-from sloth.contracts.managed_parts import revealed
-from sloth.files.durable import replace_file
+from sloth.contracts.managed_helpers import revealed
+from sloth.files.atomic_write import replace_file
 from sloth.files.folders import private
 from sloth.kube.connection import Connection, ExecPlugin
 from sloth.kube.faults import ApiError

@@ -22,7 +22,7 @@ from sloth.kube.wire import JSON, Answer, Object, Request, dumps
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.manifests.answers import ResponseLog
+    from sloth.manifests.helm_lookups import ResponseLog
 
 _IDLE_TIMEOUT = 60.0  # seconds that a connection may be silent
 

@@ -15,17 +15,17 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.namespaces import DEFAULT_NAMESPACE
-from sloth.catalogue.placement import get_object_identity
-from sloth.catalogue.release_identity import ReleaseIdentity
-from sloth.catalogue.renderings import get_field
-from sloth.catalogue.source import Object, Rendering
+from sloth.addon_manager.namespaces import DEFAULT_NAMESPACE
+from sloth.addon_manager.object_lookup import get_object_identity
+from sloth.addon_manager.release_identity import ReleaseIdentity
+from sloth.addon_manager.rendering_diff import get_field
+from sloth.addon_manager.source import Object, Rendering
 from sloth.errors import KubernetesError
-from sloth.manifests.answers import ResponseLog, find_referenced_fields
 from sloth.manifests.chart_files import read_objects
 from sloth.manifests.chart_values import ChartValues
 from sloth.manifests.helm import dry_run
-from sloth.manifests.rendered import read_capabilities
+from sloth.manifests.helm_lookups import ResponseLog, find_referenced_fields
+from sloth.manifests.renderers import read_capabilities
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 from sloth.errors import KubernetesError, MachinesError, UsageError
 
 if TYPE_CHECKING:
-    from sloth.artifacts.fetch import Http
+    from sloth.artifacts.http_download import Http
 
 LIMIT = 16 << 20  # bytes of one document
 
 
 def download(url: str, digest: str = "", *, plain_http: bool = False, http: Http | None = None) -> bytes:
     """Return the text at a URL. Raises UsageError (`kube/plain-http`), KubernetesError (`kube/download`, `kube/checksum`)."""
-    from sloth.artifacts.fetch import Http, Refused  # heavy, and most manifests are files
+    from sloth.artifacts.http_download import Http, Refused  # heavy, and most manifests are files
 
     if url.startswith("http://") and not plain_http and not digest:
         raise UsageError(

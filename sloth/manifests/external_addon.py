@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.source import Rendering, Sample, ServiceCalls, Source
+from sloth.addon_manager.source import Rendering, Sample, ServiceCalls, Source
 from sloth.contracts.secret_ref import next_to_spec, resolve
 from sloth.errors import CredentialsError, SlothError, StateError, UsageError
 from sloth.manifests.plan_secrets import PlanSecrets, SecretRequired
@@ -26,7 +26,7 @@ from sloth.model.secret import learn
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 if TYPE_CHECKING:
-    from sloth.catalogue.external import ExternalAddon
+    from sloth.addon_manager.external import ExternalAddon
     from sloth.kube.applying.redact_secrets import Seal
 
 _SEALED = "the charts of a saved plan"
@@ -70,13 +70,13 @@ class ExternalAddons:
             return self._fetch(spec)
 
     def load_template_class(self) -> type[ExternalAddon]:
-        from sloth.applications.addon import TemplateAddon  # slow to import
+        from sloth.applications.deploy import TemplateAddon  # slow to import
 
         return TemplateAddon
 
     def read_calls(self, spec: AddonSpec) -> ServiceCalls:
         """Find the addresses that an entry names, once for the run."""
-        from sloth.manifests.entry_calls import read_entry_calls  # only isolated entries need it
+        from sloth.manifests.service_references import read_entry_calls  # only isolated entries need it
 
         with self._entry_locks.setdefault(spec.name, threading.RLock()):
             if spec.name not in self._calls:

@@ -23,7 +23,7 @@ from sloth.model.artifact import Need
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.wire import Object
-    from sloth.manifests.answers import ResponseLog
+    from sloth.manifests.helm_lookups import ResponseLog
 
 VERSION = "v4.2.0"  # the one that the tests run
 _OLDEST = (3, 13)  # has `--dry-run=server`

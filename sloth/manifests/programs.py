@@ -9,9 +9,9 @@ from pathlib import Path
 from shlex import join
 
 from sloth.errors import KubernetesError
-from sloth.model.limits import stretched
 from sloth.model.program_output import quote_output
 from sloth.model.redaction import redact
+from sloth.model.timeout_factor import stretched
 
 log = logging.getLogger(__name__)
 TIMEOUT = 300.0  # a chart may have to be fetched first

@@ -22,7 +22,7 @@ class SourcePins:
 
     def check(self, address: str, version: str, folder: Path) -> None:
         """Compare the download of this version in `folder` with its pin. Raises StateError."""
-        from sloth.artifacts.lock import read_lock
+        from sloth.artifacts.lock_file import read_lock
 
         if self.path is None or not _RELEASE.fullmatch(version):
             return

@@ -10,11 +10,11 @@ from glob import glob, has_magic
 from pathlib import Path
 
 from sloth.errors import UsageError
-from sloth.files.presence import is_file
+from sloth.files.path_exists import is_file
 from sloth.files.yaml_nodes import MAX_BYTES
 from sloth.kube.applying.manifests import build_too_large_error
 from sloth.manifests.download import download
-from sloth.manifests.rendered import Chart, render_chart, render_kustomization
+from sloth.manifests.renderers import Chart, render_chart, render_kustomization
 
 Text = tuple[str, bytes]
 ENDINGS = (".yaml", ".yml", ".json")

@@ -9,9 +9,9 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from sloth.applications.app import render_entry
-from sloth.applications.texts import Variables
-from sloth.catalogue.source import AppSecrets, Source
+from sloth.addon_manager.source import AppSecrets, Source
+from sloth.applications.render import render_entry
+from sloth.applications.variable_resolution import Variables
 from sloth.errors import ConfigError, CredentialsError, SlothError, UsageError
 from sloth.files.env_file import read_secret_file
 from sloth.files.interpolation import TextError, add_variable_size

@@ -9,7 +9,7 @@ from ipaddress import IPv4Address, IPv4Network
 
 from sloth.errors import ConfigError
 from sloth.mesh.links_export import external_endpoint
-from sloth.mesh.ways import bracket_ipv6, is_local
+from sloth.mesh.routes import bracket_ipv6, is_local
 from sloth.mesh.wireguard import KEEPALIVE, SMALLEST_MTU
 from sloth.model.cluster import Cluster
 from sloth.model.node import Machine, Node

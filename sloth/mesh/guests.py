@@ -8,15 +8,15 @@ from importlib.resources import files
 from ipaddress import IPv4Network
 
 from sloth.mesh.clients import client_range, entry_nodes, render_client_peers
-from sloth.mesh.guest_rules import render_flush_proof_filter, render_guest_table
+from sloth.mesh.guest_firewall import render_flush_proof_filter, render_guest_table
 from sloth.mesh.layout import layout_of
 from sloth.mesh.links import Link
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.packet_filter import list_limited_clients, may_bypass_nftables
 from sloth.model.step import Do, Put, Step
-from sloth.node_setup.text import HOSTING
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.file_templates import HOSTING
+from sloth.node_setup.systemd_unit import Unit
 
 SCRIPT = "/usr/local/lib/sloth/guests"
 FOLDER = "/etc/sloth/guests"

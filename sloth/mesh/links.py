@@ -16,9 +16,9 @@ from ipaddress import IPv4Address, IPv4Network, ip_address
 
 from sloth.errors import ConfigError
 from sloth.mesh.addressing import free_ranges
-from sloth.mesh.ways import is_private, is_public
+from sloth.mesh.routes import is_private, is_public
 from sloth.mesh.wireguard import KEEPALIVE
-from sloth.model.link import LinkedCluster, LinkedNode
+from sloth.model.linked_cluster import LinkedCluster, LinkedNode
 from sloth.model.node import Machine, Node
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, LinkSpec

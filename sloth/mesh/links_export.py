@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from ipaddress import IPv4Network, IPv6Address
 
 from sloth.errors import ConfigError
-from sloth.mesh.ways import bracket_ipv6, is_local, is_private
-from sloth.model.link import KIND, LinkedCluster, LinkedNode
+from sloth.mesh.routes import bracket_ipv6, is_local, is_private
+from sloth.model.linked_cluster import KIND, LinkedCluster, LinkedNode
 from sloth.model.node import Machine
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from sloth.mesh.host import find_outdated_peer_files
+from sloth.mesh.node_steps import find_outdated_peer_files
 from sloth.mesh.wireguard import MeshView, peer_files
 from sloth.model.node import Node
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from sloth.mesh.layout import OWN, Layout
-from sloth.mesh.ways import (
+from sloth.mesh.routes import (
     has_ip_version_for,
     has_private_address,
     is_dns_endpoint,

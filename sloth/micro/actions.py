@@ -17,12 +17,12 @@ from sloth.micro.context import Context
 from sloth.micro.faults import PROBLEM_TYPE, Fault
 from sloth.micro.files import File, build_file_headers, parse_file_body
 from sloth.micro.forms import MULTIPART, Fields, encode_form, parse_form, parse_urlencoded
-from sloth.micro.kinds import Mismatch, find_class, walk_type
-from sloth.micro.models import find_alias_mismatches
 from sloth.micro.parameters import Parameter, ParameterLocation, read_parameters
 from sloth.micro.provision import Recipe
+from sloth.micro.pydantic_models import find_alias_mismatches
 from sloth.micro.routes import Rules
-from sloth.micro.shapes import Coercer, create_coercer
+from sloth.micro.type_coercion import Coercer, create_coercer
+from sloth.micro.type_inspection import Mismatch, find_class, walk_type
 
 PLACEHOLDER = re.compile(r"\{([^{}/]*)\}")
 

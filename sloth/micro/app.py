@@ -12,10 +12,8 @@ from typing import Any, TypeVar
 from urllib.parse import parse_qs, quote
 
 from sloth.micro.actions import Action, Guard, ServiceLike
-from sloth.micro.admission import list_service_guards, make_guards_fail_closed
-from sloth.micro.answers import Content, ErrorWriter, add_context_headers, encode_response
 from sloth.micro.asgi import ROUTE, Receive, Scope, Send, read_headers, respond
-from sloth.micro.blocking import find_threads, needs_thread
+from sloth.micro.blocking_handlers import find_threads, needs_thread
 from sloth.micro.codecs import negotiate_codec
 from sloth.micro.context import (
     ACTING_AS,
@@ -26,12 +24,14 @@ from sloth.micro.context import (
     remaining_seconds,
 )
 from sloth.micro.contract import build_mistakes_error, locate_class
-from sloth.micro.declarations import check_attribute
+from sloth.micro.declaration_checks import check_attribute
 from sloth.micro.events import subscribe_all
 from sloth.micro.faults import Fault
 from sloth.micro.files import File
+from sloth.micro.guard_results import list_service_guards, make_guards_fail_closed
 from sloth.micro.guards import build_rule_guards
 from sloth.micro.provision import open_provided_values
+from sloth.micro.responses import Content, ErrorWriter, add_context_headers, encode_response
 from sloth.micro.router import Router
 from sloth.micro.streams import Stream
 from sloth.micro.validation import create_fields_fault

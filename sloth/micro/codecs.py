@@ -10,7 +10,7 @@ from typing import Any, Protocol
 import msgspec
 
 from sloth.micro.faults import Fault
-from sloth.micro.models import read_model
+from sloth.micro.pydantic_models import read_model
 
 _QUALITY = re.compile(r";\s*q=([01](?:\.\d{0,3})?)\s*(?:;|$)")
 _ALIASES = {"application/x-msgpack": "application/msgpack", "application/vnd.msgpack": "application/msgpack"}

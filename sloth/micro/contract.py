@@ -20,7 +20,7 @@ from msgspec import inspect as types
 from sloth.errors import ConfigError
 from sloth.micro.actions import MARKERS, PLACEHOLDER, Action, Body, Form, Header, Query
 from sloth.micro.context import Caller, Context
-from sloth.micro.declarations import (
+from sloth.micro.declaration_checks import (
     check_annotated_metadata,
     check_attribute,
     check_default,
@@ -30,12 +30,12 @@ from sloth.micro.declarations import (
 )
 from sloth.micro.decorators import MARKS, RouteMark
 from sloth.micro.files import File
-from sloth.micro.kinds import find_class, is_simple_collection, is_simple_type, strip_metadata, strip_none
 from sloth.micro.parameters import REQUIRED, Parameter, ParameterLocation
 from sloth.micro.provision import Provided, Recipe, read_provider_recipes
 from sloth.micro.pydantic_parameters import PydanticType, needs_pydantic
 from sloth.micro.routes import Route, Rules, check_route, parse_duration
 from sloth.micro.signature import check_handler_function, read_signature
+from sloth.micro.type_inspection import find_class, is_simple_collection, is_simple_type, strip_metadata, strip_none
 
 _INHERITED_RULES = ("auth", "roles", "internal", "login")
 _ITERATORS = (abc.AsyncIterator, abc.AsyncIterable, abc.AsyncGenerator)

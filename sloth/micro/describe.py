@@ -13,13 +13,19 @@ from typing import Any
 import msgspec
 
 from sloth.errors import ConfigError
+from sloth.micro.app_loader import DOCUMENT_PATHS, Target
 from sloth.micro.contract import build_mistakes_error
 from sloth.micro.events import check_events, list_handlers, subscribed_events
 from sloth.micro.fastapi_routes import review_fastapi_routes
 from sloth.micro.issuer import Issuer
-from sloth.micro.owning import EMPTY_DOCUMENT, claim_prefixes, lift_body_size_limit, list_unrouted_paths, may_have_hidden_openapi
+from sloth.micro.owned_prefixes import (
+    EMPTY_DOCUMENT,
+    claim_prefixes,
+    lift_body_size_limit,
+    list_unrouted_paths,
+    may_have_hidden_openapi,
+)
 from sloth.micro.routes import Route, find_routes_missing_login, routes_from_openapi
-from sloth.micro.targets import DOCUMENT_PATHS, Target
 
 
 def describe_service(text: str) -> dict[str, Any]:

@@ -7,7 +7,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable
 
-from sloth.micro.per_loop import resources
+from sloth.micro.loop_resources import resources
 
 log = logging.getLogger("sloth.micro")
 _REPEAT_SECONDS = 60

@@ -19,7 +19,7 @@ from urllib.parse import quote, unquote
 import msgspec
 
 from sloth.micro.contract import format_source, locate_class
-from sloth.micro.models import is_model
+from sloth.micro.pydantic_models import is_model
 
 _NAME = re.compile(r"[\w-]+(\.[\w-]+)*")
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from sloth.micro.gateway.paths import PathIndex, strip_parameter_names
+from sloth.micro.gateway.path_templates import PathIndex, strip_parameter_names
 from sloth.micro.routes import METHODS, OPENAPI_EXTENSION, Refusal, Route, Rules, find_misspelled_rules
 
 _PARAMETER = re.compile(r"\{[^{}]*\}")

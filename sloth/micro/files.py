@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from email.message import Message
 from urllib.parse import quote
 
-from sloth.micro.kinds import Mismatch
+from sloth.micro.type_inspection import Mismatch
 
 BINARY = "application/octet-stream"
 _MEDIA_TYPE = re.compile(r"[\w.+-]+/[\w.+-]+( *;([ -~]*[!-~])?)?", re.ASCII)

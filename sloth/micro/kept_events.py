@@ -17,11 +17,11 @@ import msgspec
 from nats.aio.client import Client
 from nats.js.errors import NotFoundError
 
-from sloth.micro.brokers import streams, upkeep
+from sloth.micro.brokers import stream_maintenance, streams
 from sloth.micro.brokers.base import ID_HEADER, Message
 from sloth.micro.brokers.nats import NatsBroker
-from sloth.micro.brokers.nats_wire import PREFIX
-from sloth.micro.brokers.stranded import is_stranded
+from sloth.micro.brokers.nats_common import PREFIX
+from sloth.micro.brokers.stranded_subscriptions import is_stranded
 
 _LISTED = 100
 
@@ -89,7 +89,7 @@ async def answer_request(url: str, request: Request) -> Answer:
 async def _delete_subscription(client: Client, waiting: Waiting) -> None:
     # NATS 2.12 leaves the events of a deleted consumer on its disk, if that was over 100,000 behind.
     if waiting.count:
-        await upkeep.drop_events(client, waiting.subscription, before=datetime.now(UTC))
+        await stream_maintenance.drop_events(client, waiting.subscription, before=datetime.now(UTC))
     await client.jetstream().delete_consumer(streams.STREAM, waiting.subscription)
 
 

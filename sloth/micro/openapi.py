@@ -9,11 +9,11 @@ from typing import Any
 import msgspec
 
 from sloth.micro.actions import Action
-from sloth.micro.admission import list_service_guards
 from sloth.micro.contract import read_error_type
 from sloth.micro.faults import PROBLEM_TYPE, Fault, Problem
 from sloth.micro.files import File
 from sloth.micro.forms import MULTIPART, URLENCODED
+from sloth.micro.guard_results import list_service_guards
 from sloth.micro.parameters import REQUIRED, Parameter
 from sloth.micro.routes import MAX_BYTES_EXTENSION, OPENAPI_EXTENSION
 from sloth.micro.schemas import Schemas

@@ -22,8 +22,8 @@ from sloth.micro.brokers.base import ID_HEADER
 from sloth.micro.context import CONTEXT, Context
 from sloth.micro.dropped_events import report_unsent
 from sloth.micro.faults import Fault
-from sloth.micro.per_loop import cancel, resources, spawn_detached_task
-from sloth.micro.starting import is_starting
+from sloth.micro.loop_resources import cancel, resources, spawn_detached_task
+from sloth.micro.startup_state import is_starting
 from sloth.micro.threads import find_worker
 
 log = logging.getLogger("sloth.micro")

@@ -19,9 +19,9 @@ from sloth.micro.codecs import JSON, Codec
 from sloth.micro.faults import Fault, FieldError
 from sloth.micro.files import File, build_file_headers
 from sloth.micro.forms import Fields
-from sloth.micro.kinds import Mismatch, find_class, list_union_members, walk_type
-from sloth.micro.shapes import Coercer, create_coercer
-from sloth.micro.spellings import normalize_value_text
+from sloth.micro.lenient_parsing import normalize_value_text
+from sloth.micro.type_coercion import Coercer, create_coercer
+from sloth.micro.type_inspection import Mismatch, find_class, list_union_members, walk_type
 from sloth.micro.validation import create_fields_fault, find_mismatches, parse_validation_error, require_finite
 
 REQUIRED: Any = inspect.Parameter.empty

@@ -12,10 +12,10 @@ import msgspec
 
 from sloth.micro.actions import MARKERS
 from sloth.micro.codecs import Codec
-from sloth.micro.declarations import check_default, check_metadata_item, list_annotated_metadata
-from sloth.micro.kinds import Mismatch
-from sloth.micro.models import InvalidModel, is_model, reveal_secrets
+from sloth.micro.declaration_checks import check_default, check_metadata_item, list_annotated_metadata
 from sloth.micro.parameters import REQUIRED, UNREADABLE, Parameter, ParameterLocation
+from sloth.micro.pydantic_models import InvalidModel, is_model, reveal_secrets
+from sloth.micro.type_inspection import Mismatch
 from sloth.micro.validation import require_finite
 
 _PACKAGES = ("pydantic", "pydantic_core", "pydantic_extra_types", "annotated_types")

@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 
 from sloth.micro.files import BINARY, File
-from sloth.micro.kinds import find_class, walk_type
-from sloth.micro.models import Mode, create_model_schemas, is_model
+from sloth.micro.pydantic_models import Mode, create_model_schemas, is_model
+from sloth.micro.type_inspection import find_class, walk_type
 
 _REFERENCE = "#/components/schemas/"
 _FILE = {"type": "string", "format": "binary", "contentMediaType": BINARY}

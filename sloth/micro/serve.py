@@ -24,14 +24,14 @@ from granian.server.embed import Server
 
 from sloth.errors import ConfigError, SlothError
 from sloth.micro.app import App
+from sloth.micro.app_loader import Target
+from sloth.micro.app_wrapper import Host
 from sloth.micro.asgi import AsgiApp
-from sloth.micro.host import Host
+from sloth.micro.blocked_loop import watch_for_blocked_loop
 from sloth.micro.logs import start_logging
 from sloth.micro.preload import preload_libraries
 from sloth.micro.registries import register_replica
-from sloth.micro.stalls import watch_for_blocked_loop
-from sloth.micro.starting import mark_as_starting
-from sloth.micro.targets import Target
+from sloth.micro.startup_state import mark_as_starting
 from sloth.micro.tracing import start_tracing
 from sloth.model.durations import parse_duration
 

@@ -14,10 +14,10 @@ import time
 import uvloop
 
 from sloth.errors import SlothError
-from sloth.micro.host import Host
+from sloth.micro.app_loader import Target
+from sloth.micro.app_wrapper import Host
 from sloth.micro.logs import start_logging
 from sloth.micro.serve import serve
-from sloth.micro.targets import Target
 from sloth.micro.tracing import start_tracing
 
 _GRACE_SECONDS = 20

@@ -13,8 +13,8 @@ import msgspec
 from msgspec import inspect as types
 
 from sloth.micro.faults import Fault, FieldError
-from sloth.micro.kinds import Mismatch, Record, find_scalar, list_union_members, strip_none
-from sloth.micro.models import InvalidModel, is_model, read_model
+from sloth.micro.pydantic_models import InvalidModel, is_model, read_model
+from sloth.micro.type_inspection import Mismatch, Record, find_scalar, list_union_members, strip_none
 
 MAX_ERRORS = 20
 NOT_FINITE = "expected a finite number"

@@ -6,7 +6,7 @@ import os
 import socket
 from urllib.parse import quote, unquote
 
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 AUDIT_USER = "SLOTH_AUDIT_USER"  # names the author; the web UI sets the variable for the commands of its members
 NODE_VARIABLE = "SLOTH_NODE"  # names the control-plane node on which this sloth runs

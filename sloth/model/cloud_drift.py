@@ -8,7 +8,7 @@ from typing import Any, Protocol
 
 from sloth.model.cloud import CloudPlan, Found, ServerPlan
 from sloth.model.cloud_api import CloudApi
-from sloth.model.names import NamePlan
+from sloth.model.dns_records import NamePlan
 
 NOT_COMPARED = "not compared"  # the cause of a `keep` in a plan, for a part that could not be read
 ADDED = "added at the cloud"  # the cause for a resource that no stack contains

@@ -11,7 +11,7 @@ from typing import Any
 from sloth.model.addon_plan import AddonComparisons, AddonPlan
 from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Delivery
-from sloth.model.bill import Bill
+from sloth.model.cost_estimate import Bill
 from sloth.model.facts import Facts
 from sloth.model.managed import Member, Seen
 from sloth.model.node import Node

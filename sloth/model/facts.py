@@ -16,7 +16,7 @@ class Facts:
     Known keys: os, arch, kernel, cpus, memory (MiB), disk_free (MiB on /var), clock (Unix seconds), booted (RFC 3339), hostname,
     wireguard (`kernel`, `userspace` or `none`), mesh.public_key, mesh.address, `stamp.NAME` (`DIGEST ok` or
     `DIGEST drift`), `unit.NAME` (`active`, `inactive`, …), `ip.N`, `drift.WHAT` (a member's kernel differs from what
-    sloth set), `host.WHAT` (existing hosts: sloth.phases.host_use), and what the distribution's own probe adds.
+    sloth set), `host.WHAT` (existing hosts: sloth.phases.host_ownership), and what the distribution's own probe adds.
     """
 
     values: Mapping[str, str] = field(default_factory=lambda: EMPTY)

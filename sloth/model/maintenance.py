@@ -6,7 +6,7 @@ import os
 from dataclasses import dataclass
 
 from sloth.model.author import NODE_VARIABLE
-from sloth.model.calendar import find_next_run, list_runs_before
+from sloth.model.cron import find_next_run, list_runs_before
 from sloth.model.secret import Reference
 
 MAINTENANCE_INTERVAL = 300  # between two rounds of the nodes; twice as many while all is well

@@ -1,4 +1,4 @@
-"""Describes a run's drains and joins, and the workload outages they cause. `sloth.analytics.maintenance` predicts the outages."""
+"""Describes a run's drains and joins, and the workload outages they cause. `sloth.analytics.drain_outages` predicts the outages."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
-from sloth.model.words import make_printable, pluralize
+from sloth.model.text_formatting import make_printable, pluralize
 
 Fate = Literal["stays-down", "fewer-pods", "waits-for-node", "moves", "restarts"]
 _FATE_DESCRIPTIONS: dict[Fate, str] = {  # the worst first

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.originals import CreatedResources
+from sloth.model.created_resources import CreatedResources
 
 Key = tuple[str, str]  # type token, id in lower case
 Verdict = Literal["ours", "namesake", "unproven", "retained"]

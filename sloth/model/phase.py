@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeAlias
 
 from sloth.model.cluster import Cluster
-from sloth.model.names import NamePlan
+from sloth.model.dns_records import NamePlan
 from sloth.model.node import Login, Node
 from sloth.model.plan import MachineRequest
 from sloth.model.record import Record

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import os
 
-from sloth.model.secret_guesses import MEMBER_WORDS, has_guessable_secret, work_for_owner
+from sloth.model.guessable_secrets import MEMBER_WORDS, has_guessable_secret, work_for_owner
 
 WITHHELD_OUTPUT = "the output is only in the server's log: it may quote a secret that is easy to guess"
 _log = logging.getLogger(__name__)

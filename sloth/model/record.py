@@ -1,4 +1,4 @@
-"""The record of a cluster. Saved encrypted by `sloth.state.in_files`."""
+"""The record of a cluster. Saved encrypted by `sloth.state.file_store`."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from types import MappingProxyType
 from typing import Any
 
 from sloth.model.architecture import AMD64
-from sloth.model.goal import PendingChange
 from sloth.model.invitation import Invitation
 from sloth.model.node import Lease
+from sloth.model.os_updates import UpdateProgress
+from sloth.model.pending_change import PendingChange
 from sloth.model.run_history import RunHistory
 from sloth.model.secret import Secret
 from sloth.model.spec_edits import SecretHistory, SpecEdit
-from sloth.model.updates import UpdateProgress
 
 FIRST_SCHEMA = 1  # of all releases up to 0.5.0: sloth.state.migrations
 SCHEMA = 2
@@ -46,7 +46,7 @@ class NodeRecord:
     successors: tuple[str, ...] = ()  # new nodes that its removal waits for
     architecture: str = AMD64
     setup_pending: bool = False  # its after-join commands have not yet succeeded
-    # changes that were made while it was away: sloth.model.missed
+    # changes that were made while it was away: sloth.model.missed_changes
     missed: Mapping[str, str] = field(default_factory=lambda: EMPTY)
     # the cluster's key from before a rotation that it has missed, until the present one opens it
     ssh_key: Secret | None = None
@@ -106,7 +106,7 @@ class Record:
     cluster: str
     schema: int = SCHEMA  # as stored; releases that know only a lower one refuse the state
     revision: int = 0
-    cluster_id: str = ""  # read it with sloth.model.identity.id_of
+    cluster_id: str = ""  # read it with sloth.model.cluster_id.id_of
     predates_id: bool = False  # the cluster ran before it had one
     leases: tuple[Lease, ...] = ()
     nodes: Mapping[str, NodeRecord] = field(default_factory=lambda: EMPTY)
@@ -127,7 +127,7 @@ class Record:
     client_files: Mapping[str, Mapping[str, str]] = field(default_factory=lambda: EMPTY)
     # what `kubeProxy.mode: auto` means: the distribution's default when the cluster was created
     kube_proxy_mode: str = "nftables"
-    reserves_memory: bool = False  # created with sloth.node_setup.reserve
+    reserves_memory: bool = False  # created with sloth.node_setup.kubelet_defaults
     # K3s and RKE2: created with a threshold for memory, and with `HostNeeds.full_reserve`
     evicts_for_memory: bool = False
     engine_key: Secret | None = None  # what secrets in the engine's state are sealed with (clouds)
@@ -139,7 +139,7 @@ class Record:
     update: UpdateProgress | None = None  # `nodes update` under way
     kubeconfig: Secret | None = None
     encryption: Secret | None = None  # keys of Kubernetes Secrets at rest: sloth.model.encryption
-    authorities: Secret | None = None  # the rotation of certificate authorities under way: sloth.certificates.rotation
+    authorities: Secret | None = None  # the rotation of certificate authorities under way: sloth.certificates.ca_rotation
     join_tokens: Secret | None = None  # the rotation of join tokens under way: sloth.model.join_tokens
     service_account_key: Secret | None = None  # the new one, during its rotation
     rotated_at: int = 0  # Unix seconds of the last change to those three
@@ -153,11 +153,11 @@ class Record:
     rolled_back_deploys: Mapping[str, str] = field(default_factory=lambda: EMPTY)  # application -> digest of the failed entry
     deployed_images: Mapping[str, DeployedImage] = field(default_factory=lambda: EMPTY)
     failed_deploys: Mapping[str, FailedDeploy] = field(default_factory=lambda: EMPTY)
-    links: tuple[Mapping[str, Any], ...] = ()  # as last read: sloth.model.link
+    links: tuple[Mapping[str, Any], ...] = ()  # as last read: sloth.model.linked_cluster
     invitations: tuple[Invitation, ...] = ()  # until their entry nodes close them
     invited_until: int = 0  # Unix seconds at which the last one-time key expires
     default_addons: tuple[str, ...] = ()  # those that were on by default when the cluster was created
-    # backups: keys, last proofs, the restore under way (sloth.backup.record)
+    # backups: keys, last proofs, the restore under way (sloth.backup.state_entries)
     backup: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
     # what each provider wants to remember (JSON values)
     providers: Mapping[str, Mapping[str, Any]] = field(default_factory=lambda: EMPTY)
@@ -166,19 +166,21 @@ class Record:
     goal: PendingChange | None = None  # of unfinished runs
     # the content of sloth.lock, for runs whose own file is older or missing: sloth.runtime.cluster_pins
     pins: str = ""
-    # what the host set-up refers to, for the autoscaler and for maintenance: sloth.node_setup.custom.values
+    # what the host set-up refers to, for the autoscaler and for maintenance: sloth.node_setup.custom.referenced_values
     host_values: Mapping[str, Secret] = field(default_factory=lambda: EMPTY)
     commit: str = ""  # the last one for which `sloth reconcile` changed something
     managed: Mapping[str, Any] | None = None  # sloth.managed.layout
     loaded_images: tuple[str, ...] = ()  # names, in the order of loading: no registry or backup has them
-    imported_at: int = 0  # Unix seconds, while unchecked: sloth.cluster.imported
+    imported_at: int = 0  # Unix seconds, while unchecked: sloth.cluster.imported_state
     is_fetched: bool = False  # this store got its first record from a node
     history: RunHistory = field(default_factory=RunHistory)
     applied_files: str = ""  # digest of the spec's files, which the nodes keep
     spec_edits: tuple[SpecEdit, ...] = ()  # oldest first
-    # path -> keyed digest, of what is applied and not in `document`: sloth.runtime.sync.older_spec
+    # path -> keyed digest, of what is applied and not in `document`: sloth.runtime.state_sync.spec_edits
     applied_values: Mapping[str, str] = field(default_factory=lambda: EMPTY)
-    secret_histories: Mapping[str, SecretHistory] = field(default_factory=lambda: EMPTY)  # sloth.runtime.sync.replaced_secrets
+    secret_histories: Mapping[str, SecretHistory] = field(
+        default_factory=lambda: EMPTY
+    )  # sloth.runtime.state_sync.replaced_secrets
     runs: tuple[Mapping[str, Any], ...] = field(default_factory=tuple)  # last ten: verb, start, end, outcome
 
     @property

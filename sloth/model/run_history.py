@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from sloth.model.words import format_timestamp, make_printable
+from sloth.model.text_formatting import format_timestamp, make_printable
 
 MAX_RUNS = 2000
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from sloth.model.addon_plan import AddonPlan
-from sloth.model.bill import Bill
 from sloth.model.cloud_drift import NOT_COMPARED
+from sloth.model.cost_estimate import Bill
 from sloth.model.outage import Outages
 from sloth.model.plan import MachineChange
 from sloth.model.volume import Volume

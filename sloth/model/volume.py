@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
 from sloth.model.node_selection import matches_affinity_terms
-from sloth.model.words import format_size
+from sloth.model.text_formatting import format_size
 
 HOSTNAME = "kubernetes.io/hostname"
 NODE_NAME = "metadata.name"
@@ -61,7 +61,7 @@ class Volume:
     continues: bool = False  # a restore has given it the data of another volume
     loss_accepted: str = ""  # see LOSS_ACCEPTED
     undone: str = ""  # see UNDONE
-    copy_of: str = field(default="", compare=False)  # the name of its group in `sloth.model.copies`
+    copy_of: str = field(default="", compare=False)  # the name of its group in `sloth.model.replicated_volumes`
     redundancy: Redundancy = field(default="", compare=False)
 
     @property

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from sloth.errors import SlothError, is_silence
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 _MAX_BREAK = 600.0  # seconds
 _PAUSE = 2.0  # seconds between two attempts

@@ -18,7 +18,7 @@ from urllib.parse import unquote, unquote_to_bytes, urljoin, urlsplit
 
 from sloth.model.secret import learn
 from sloth.net.no_proxy import bypasses_proxy, is_loopback
-from sloth.net.trust import create_tls_context
+from sloth.net.tls_trust import create_tls_context
 
 if TYPE_CHECKING:
     from httpx2 import HTTPTransport, Response

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.spec import RESERVED_PREFIXES, ClusterSpec, OidcSpec
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 
 _EMPTY = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration"}
 

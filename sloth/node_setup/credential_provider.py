@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from sloth.clouds.node_identity import find_cloud
-from sloth.contracts.delivery import deliver
-from sloth.files.yaml_text import yaml_text
+from sloth.contracts.artifact_delivery import deliver
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.artifact import Need
 from sloth.model.cluster import Cluster
 from sloth.model.credential_provider import CREDENTIAL_PROVIDERS, CredentialProvider

@@ -12,13 +12,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.errors import ConfigError, SlothError
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.cluster import Cluster
 from sloth.model.hardening import CIS
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Put
 from sloth.node_setup.audit_log import AUDIT_FLAGS, AUDIT_FOLDER, AUDIT_POLICY
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 
 ADMISSION = "/etc/sloth/apiserver/admission.yaml"
 EXEMPT_NAMESPACES = ("kube-system",)  # from Pod Security

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 
 from sloth.model.node import Node
 from sloth.model.step import Do, Put, Step
+from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.packages import install_packages
-from sloth.node_setup.text import HOSTING
 
 # command -> Debian package: what the balancer, the pod network and every kubelet need
 HOST_TOOLS: Mapping[str, str] = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.contracts.delivery import FOLDER, PIN
+from sloth.contracts.artifact_delivery import FOLDER, PIN
 from sloth.model.facts import Facts
 
 

@@ -8,10 +8,10 @@ from typing import Any
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Do, Step, Wait
-from sloth.node_setup.marks import read_mark
-from sloth.node_setup.nodes import list_node_port_networks
-from sloth.node_setup.sweep import build_kube_proxy_cleanup
-from sloth.node_setup.text import merged
+from sloth.node_setup.file_templates import merged
+from sloth.node_setup.network_cleanup import build_kube_proxy_cleanup
+from sloth.node_setup.node_markers import read_mark
+from sloth.node_setup.node_settings import list_node_port_networks
 
 MARK = "kube-proxy"  # on nodes whose kube-proxy may have other settings than the default ones
 _SEEN = "/run/sloth/rules.services"  # with this file, files/pod-network.sh takes a missing table for a loss

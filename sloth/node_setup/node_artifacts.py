@@ -8,7 +8,7 @@ from sloth.model.artifact import Artifact
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.node_selection import list_untolerated_taints
-from sloth.node_setup.nodes import taints
+from sloth.node_setup.node_settings import taints
 
 
 def list_node_artifacts(node: Node, cluster: Cluster) -> tuple[Artifact, ...]:

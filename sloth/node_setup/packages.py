@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from shlex import join, quote
 
 from sloth.model.step import Do
-from sloth.node_setup.inventory import LIST
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
+from sloth.node_setup.host_inventory import LIST
 
 BEGUN = "/var/lib/sloth/packages.begun"  # names the packages of an installation until it is finished
 

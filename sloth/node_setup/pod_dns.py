@@ -7,9 +7,9 @@ from ipaddress import IPv4Network
 from sloth.model.node import Node
 from sloth.model.spec import NetworkSpec
 from sloth.model.step import Put, Step
-from sloth.node_setup.nodes import RESOLVER
-from sloth.node_setup.text import HOSTING
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.file_templates import HOSTING
+from sloth.node_setup.node_settings import RESOLVER
+from sloth.node_setup.systemd_unit import Unit
 
 DNS_UNIT = "sloth-pod-dns"
 RELAY_PORT = 6448

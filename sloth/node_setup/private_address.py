@@ -11,8 +11,8 @@ from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, Put, Script, run_step, run_steps
-from sloth.node_setup.text import HOSTING
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.file_templates import HOSTING
+from sloth.node_setup.systemd_unit import Unit
 
 SCRIPT = "/usr/local/lib/sloth/private-address"
 _UNIT = Unit(name="sloth-private-address", reads=[SCRIPT], binary=SCRIPT)

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from shlex import quote
 from urllib.parse import urlsplit
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Put, Step

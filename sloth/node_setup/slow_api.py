@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from sloth.errors import StepError, TooSlow
-from sloth.model.limits import with_larger_factor
 from sloth.model.node import Node
 from sloth.model.step import Ask, Script, Wait, run_step
-from sloth.node_setup.balancer import API_PORT
+from sloth.model.timeout_factor import with_larger_factor
+from sloth.node_setup.api_balancer import API_PORT
 
 _READYZ = f"https://127.0.0.1:{API_PORT}/readyz"
 _CURL_TIMEOUT = 28  # curl(1), exit codes

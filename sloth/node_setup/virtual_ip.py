@@ -9,9 +9,9 @@ from shlex import quote
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Do, Put, Step, Wait
+from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.packages import install_packages
-from sloth.node_setup.text import HOSTING
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.systemd_unit import Unit
 
 UNIT = "sloth-virtual-ip"
 SCRIPT = "/usr/local/lib/sloth/virtual-ip"

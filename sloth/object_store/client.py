@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.contracts.aws_roles import find_mfa_key
 from sloth.errors import SlothError, StateError
 from sloth.install_hints import suggest_extra_install
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 from sloth.object_store.google_login import load_google_credentials
 from sloth.object_store.transfers import RETRY_PAUSES
 from sloth.object_store.url import StateUrl, get_storage_account

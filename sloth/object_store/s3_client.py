@@ -15,7 +15,7 @@ from functools import cached_property
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 from sloth.net.requests import Rules, open_url
 from sloth.object_store.url import StateUrl
 

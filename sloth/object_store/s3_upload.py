@@ -15,9 +15,9 @@ from functools import partial
 from typing import Any
 from urllib.parse import unquote
 
-from sloth.model.limits import stretched
 from sloth.model.secret import Secret
-from sloth.net.parts import split_into_parts
+from sloth.model.timeout_factor import stretched
+from sloth.net.stream_chunks import split_into_parts
 from sloth.object_store import transfers
 from sloth.object_store.s3_client import NoAccessKey, S3Client, S3Error
 

@@ -10,7 +10,7 @@ from contextlib import suppress
 from queue import Full, Queue
 from typing import TYPE_CHECKING, TypeVar
 
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:
     from obstore import GetOptions, GetResult

@@ -7,14 +7,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import is_in_catalogue
-from sloth.catalogue.removal import RemovalPreview, describe_removal, remove, remove_release
+from sloth.addon_manager.data_loss_consent import Consent
+from sloth.addon_manager.definition import is_in_catalogue
+from sloth.addon_manager.removal import RemovalPreview, describe_removal, remove, remove_release
 from sloth.model.addon_plan import WHOLE_ADDON, AddonLoss, AddonPlan, ObjectChange
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRequest, PhaseRun, UpdateRecord
-from sloth.phases.crossplane_guard import CrossplaneGuard
-from sloth.phases.server import build_api_request
+from sloth.phases.addons.crossplane_guard import CrossplaneGuard
+from sloth.phases.find_server import build_api_request
 
 
 def preview_removal(

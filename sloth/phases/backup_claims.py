@@ -6,15 +6,15 @@ from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.backup.coverage import END, build_list_volumes_command, parse_claims
 from sloth.backup.node_files import COPY_VOLUMES
-from sloth.backup.selection import get_scheduled_selection
+from sloth.backup.pvc_coverage import END, build_list_volumes_command, parse_claims
+from sloth.backup.volume_selection import get_scheduled_selection
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say
 from sloth.model.step import Ask, run_step
-from sloth.phases.server import find_working_server, require_working_server
+from sloth.phases.find_server import find_working_server, require_working_server
 
 _QUERY_TIMEOUT = 240.0
 _LIST_SCHEDULED = f"test ! -e {COPY_VOLUMES} || sh {COPY_VOLUMES} list"

@@ -20,9 +20,9 @@ from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Result, Script, run_step, run_steps
 from sloth.node_setup.private_address import ensure_private_address
 from sloth.node_setup.sshd import RELOAD_SSHD
-from sloth.phases.clean import record_host_logins
+from sloth.phases.hosts.uninstall import record_host_logins
 from sloth.phases.logins import LoginFor, Logins
-from sloth.phases.silence import run_on_reachable_nodes
+from sloth.phases.unreachable import run_on_reachable_nodes
 
 KEY_STAGING_DIR = "/var/lib/sloth/host-keys"  # holds the new keys; only the public keys remain once they are active
 _CONNECT_TIMEOUT = 15.0  # seconds

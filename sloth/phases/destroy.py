@@ -8,9 +8,9 @@ from sloth.errors import MachinesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import DestroyMachines, PhaseRun, Together, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.originals import record_created_resources
-from sloth.phases.survey import list_provider_names
-from sloth.phases.tailnet import report_leftover_devices
+from sloth.phases.find_machines import list_provider_names
+from sloth.phases.machines.created_resources import record_created_resources
+from sloth.phases.mesh.tailnet import report_leftover_devices
 
 
 @dataclass(frozen=True)

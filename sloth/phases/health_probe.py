@@ -11,22 +11,19 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from shlex import quote
 
-from sloth.backup.coverage import build_list_volumes_command
-from sloth.backup.record import get_keyring
+from sloth.addon_manager.definition import has_pods
+from sloth.backup.pvc_coverage import build_list_volumes_command
+from sloth.backup.state_entries import get_keyring
 from sloth.backup.volumes import list_directories_step
-from sloth.catalogue.folder import has_pods
-from sloth.certificates.abilities import Certificates
-from sloth.certificates.file import CertificateFile
+from sloth.certificates.certificate_file import CertificateFile
+from sloth.certificates.distribution_capabilities import Certificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd, HasKubectl
 from sloth.contracts.node_services import HasNodeBalancer
 from sloth.errors import SlothError
-from sloth.health import addons, autoscaling, certificates, containerd, nodes, pods, system, volumes
-from sloth.health.balancers import build_balancers_query, build_service_events_query, expects_balancers
-from sloth.health.holds import build_holds_query
-from sloth.health.operations import build_restores_query
-from sloth.health.rules import PROBE
-from sloth.health.view import (
+from sloth.health import addons, autoscaling, certificates, containerd, nodes, system_pods, system_workloads, volumes
+from sloth.health.backup_holds import build_holds_query
+from sloth.health.cluster_view import (
     ADDONS,
     BALANCER_EVENTS,
     BALANCERS,
@@ -45,19 +42,22 @@ from sloth.health.view import (
     Guests,
     View,
 )
+from sloth.health.load_balancers import build_balancers_query, build_service_events_query, expects_balancers
+from sloth.health.rules import PROBE
+from sloth.health.unfinished_operations import build_restores_query
 from sloth.mesh.clients import client_range, describe_clients, list_entry_node_names, map_client_keys_to_names
 from sloth.mesh.links import list_active_links, read_linked_clusters
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.maintenance import get_local_node_name
-from sloth.model.missed import get_effective_facts, is_excluded_from_mesh
+from sloth.model.missed_changes import get_effective_facts, is_excluded_from_mesh
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Result, Script, run_steps
-from sloth.node_setup.admin import build_anonymous_readyz_command
-from sloth.node_setup.nodes import kubelet_settings
+from sloth.node_setup.admin_access import build_anonymous_readyz_command
+from sloth.node_setup.node_settings import kubelet_settings
 from sloth.phases.inspect import build_inspection_script, parse_inspection_facts
-from sloth.phases.unfinished import find_unrestored_backups
+from sloth.phases.unfinished_operations import find_unrestored_backups
 
 _EVERY = "-o jsonpath='{range .items[*]}%s{end}'"
 _MOST_NAMESPACES = 10  # the most namespaces whose pods are listed; addons in other namespaces keep their own findings
@@ -129,9 +129,9 @@ class HealthProbe:
         namespaces = addons.list_unready_namespaces(workloads)[:_MOST_NAMESPACES]
         if not namespaces or not isinstance(self.distribution, HasKubectl):
             return {}
-        command = f"{self.distribution.kubectl()} get pods {_EVERY % pods.COLUMNS}"
+        command = f"{self.distribution.kubectl()} get pods {_EVERY % system_pods.COLUMNS}"
         asks = {
-            pods.get_pods_fact_key(name): _build_query("list pods of addons", f"{command} -n {quote(name)}")
+            system_pods.get_pods_fact_key(name): _build_query("list pods of addons", f"{command} -n {quote(name)}")
             for name in namespaces
         }
         results = yield from run_steps(list(asks.values()))
@@ -153,8 +153,10 @@ class HealthProbe:
         if self.api and self.lister in ("", node.name) and node.is_control_plane and isinstance(self.distribution, HasKubectl):
             kubectl = self._guard_kubectl(self.distribution.kubectl())
             found[NODES] = _build_query("list nodes", f"{kubectl} get nodes {_EVERY % nodes.COLUMNS}")
-            found[PODS] = _build_query("list system pods", f"{kubectl} get pods -n {pods.NAMESPACE} {_EVERY % pods.COLUMNS}")
-            found[SYSTEM] = _build_query("list system workloads", system.build_workloads_query(kubectl))
+            found[PODS] = _build_query(
+                "list system pods", f"{kubectl} get pods -n {system_pods.NAMESPACE} {_EVERY % system_pods.COLUMNS}"
+            )
+            found[SYSTEM] = _build_query("list system workloads", system_workloads.build_workloads_query(kubectl))
             found[VOLUMES] = _build_query(
                 "list volumes", build_list_volumes_command(kubectl, with_claims=bool(get_keyring(cluster.record)))
             )

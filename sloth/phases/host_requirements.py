@@ -12,7 +12,7 @@ from sloth.errors import ConnectError, SlothError, StepError
 from sloth.model.architecture import ARCHITECTURES
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
-from sloth.model.host_needs import MIN_FREE_DISK, OLDEST_SYSTEMS, SUPPORTED_SYSTEMS, HostNeeds
+from sloth.model.host_requirements import MIN_FREE_DISK, OLDEST_SYSTEMS, SUPPORTED_SYSTEMS, HostNeeds
 from sloth.model.node import Node
 from sloth.model.packet_filter import OWN_POLICIES, may_bypass_nftables
 from sloth.node_setup.pod_dns import RELAY_PORT

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
 from sloth.errors import raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
@@ -21,19 +21,19 @@ from sloth.model.outage import list_rolling_steps
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Script, Step, run_step, run_steps, script_from_steps
-from sloth.node_setup.custom.entries import Entry, list_entries, list_packages
-from sloth.node_setup.custom.notes import ASK_NOTES, Note, install_script_steps, parse_notes
-from sloth.node_setup.custom.values import read_recorded_value
+from sloth.node_setup.custom.referenced_values import read_recorded_value
+from sloth.node_setup.custom.setup_entries import Entry, list_entries, list_packages
+from sloth.node_setup.custom.undo_log import ASK_NOTES, Note, install_script_steps, parse_notes
 from sloth.node_setup.host import WATCHES_SYSCTL, raise_inotify_limit_step
-from sloth.node_setup.inventory import list_written_paths
-from sloth.phases.cloud_filter import install_filters
-from sloth.phases.new_host import build_preflight_query, check_new_host
-from sloth.phases.outages import PredictOutages
-from sloth.phases.quorum import guard_restart
-from sloth.phases.reboot import Reboot, reboot_new_host
-from sloth.phases.server import require_working_server
-from sloth.phases.stamp import FOLDER, digest_steps, with_stamp
-from sloth.phases.tools import Tools
+from sloth.node_setup.host_inventory import list_written_paths
+from sloth.phases.completion_marker import FOLDER, digest_steps, with_stamp
+from sloth.phases.dependencies import Tools
+from sloth.phases.find_server import require_working_server
+from sloth.phases.hosts.cloud_filter import install_filters
+from sloth.phases.hosts.preflight import build_preflight_query, check_new_host
+from sloth.phases.kubernetes.quorum import guard_restart
+from sloth.phases.nodes.outages import PredictOutages
+from sloth.phases.nodes.reboot import Reboot, reboot_new_host
 
 # Marks the host setup as unfinished. Other completion markers are removed while their work runs, but this one must remain,
 # because it also shows that the host has setup entries to undo.

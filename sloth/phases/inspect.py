@@ -9,36 +9,36 @@ from functools import cache, partial
 from importlib.resources import files
 from shlex import quote
 
-from sloth.certificates.abilities import Certificates
+from sloth.certificates.distribution_capabilities import Certificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasContainerd
 from sloth.errors import SlothError, is_silence, raise_all
 from sloth.health import certificates
 from sloth.mesh.layout import layout_of
-from sloth.mesh.tailscale import host as tailscale
+from sloth.mesh.tailscale import node_steps as tailscale
 from sloth.model.cluster import Cluster
 from sloth.model.event import NodeErrorWarning
 from sloth.model.facts import Facts
-from sloth.model.host_needs import get_host_needs
-from sloth.model.missed import get_effective_facts
+from sloth.model.host_requirements import get_host_needs
+from sloth.model.missed_changes import get_effective_facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Result, Script, run_step
 from sloth.node_setup.image_pins import build_pinned_images_query
 from sloth.node_setup.maintenance.steps import build_maintenance_query
-from sloth.node_setup.migrations.known import MIGRATIONS_QUESTION
+from sloth.node_setup.migrations.registry import MIGRATIONS_QUESTION
 from sloth.node_setup.virtual_ip import build_virtual_ip_query
-from sloth.phases.architectures import ensure_artifacts
-from sloth.phases.disk_space import build_disk_space_query, require_disk_space
-from sloth.phases.host_addresses import build_address_query, check_host_addresses
+from sloth.phases.completion_marker import FOLDER as STAMPS
+from sloth.phases.completion_marker import VERIFY
+from sloth.phases.host_ownership import build_host_ownership_query, find_host_conflicts
 from sloth.phases.host_requirements import list_firewall_warnings, list_host_problems, list_member_warnings, list_required_ports
-from sloth.phases.host_use import build_host_ownership_query, find_host_conflicts
-from sloth.phases.mesh import with_resolved_mtu
-from sloth.phases.new_host import build_preflight_query, check_new_host
-from sloth.phases.silence import build_stopped_error, continue_without_unreachable
-from sloth.phases.stamp import FOLDER as STAMPS
-from sloth.phases.stamp import VERIFY
-from sloth.phases.unknown_keys import refuse_unknown_keys
+from sloth.phases.hosts.addresses import build_address_query, check_host_addresses
+from sloth.phases.hosts.disk_space import build_disk_space_query, require_disk_space
+from sloth.phases.hosts.preflight import build_preflight_query, check_new_host
+from sloth.phases.machines.architectures import ensure_artifacts
+from sloth.phases.mesh.configure import with_resolved_mtu
+from sloth.phases.unknown_encryption_keys import refuse_unknown_keys
+from sloth.phases.unreachable import build_stopped_error, continue_without_unreachable
 
 
 @dataclass(frozen=True)

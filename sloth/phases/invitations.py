@@ -13,8 +13,14 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.errors import ConnectError, is_silence, raise_all
-from sloth.mesh.invitations.entry import Call, EntryInvitations, close_invitation_step, parse_invitations, read_invitations_step
-from sloth.mesh.invitations.host import end_adoption_wait
+from sloth.mesh.invitations.entry_node import (
+    Call,
+    EntryInvitations,
+    close_invitation_step,
+    parse_invitations,
+    read_invitations_step,
+)
+from sloth.mesh.invitations.invited_host import end_adoption_wait
 from sloth.mesh.invitations.login import find_invitation, list_hosts
 from sloth.model.cluster import Cluster
 from sloth.model.invitation import Invitation, State
@@ -22,9 +28,9 @@ from sloth.model.node import Lease, Node
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Script, run_step, script_from_steps
-from sloth.phases.clean import clean_removed_host
 from sloth.phases.connect import Connect
-from sloth.phases.tools import Tools
+from sloth.phases.dependencies import Tools
+from sloth.phases.hosts.uninstall import clean_removed_host
 
 _CLOCK_SLACK = 120  # in seconds; colleagues' clocks differ, and the entry node starts counting slightly later
 

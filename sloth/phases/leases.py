@@ -9,8 +9,8 @@ from sloth import registry
 from sloth.contracts.node_services import HasKubeProxyMode
 from sloth.mesh.layout import OWN
 from sloth.model.cluster import Cluster
-from sloth.model.host_needs import get_host_needs
-from sloth.model.identity import ensure_cluster_identity
+from sloth.model.cluster_id import ensure_cluster_identity
+from sloth.model.host_requirements import get_host_needs
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.plan import Plan
 from sloth.model.record import Record

@@ -11,9 +11,9 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Machine, Node
 from sloth.model.phase import PhaseRequest, SurveyMachines, UseLogins
 from sloth.model.record import Record
-from sloth.phases.clean import build_leaving_login, recall_machine
+from sloth.phases.hosts.uninstall import build_leaving_login, recall_machine
 from sloth.phases.logins import LoginFor
-from sloth.phases.machines import build_node
+from sloth.phases.machines.create import build_node
 
 
 def find_running_nodes(leases: Sequence[Lease], cluster: Cluster) -> Generator[PhaseRequest, Any, list[Node]]:

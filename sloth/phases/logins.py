@@ -9,7 +9,7 @@ from functools import cached_property
 
 from sloth.errors import SlothError
 from sloth.mesh.invitations.login import find_route_to_waiting_host
-from sloth.mesh.ways import is_private
+from sloth.mesh.routes import is_private
 from sloth.model.address import normalize_address
 from sloth.model.cluster import Cluster
 from sloth.model.maintenance import MAINTENANCE_SSH_PORT, get_local_node_name

@@ -8,9 +8,9 @@ from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import script_from_steps
-from sloth.node_setup.migrations.known import MIGRATIONS
 from sloth.node_setup.migrations.migration import NodeMigration
-from sloth.phases.server import find_working_server, get_kubectl_command
+from sloth.node_setup.migrations.registry import MIGRATIONS
+from sloth.phases.find_server import find_working_server, get_kubectl_command
 
 
 @dataclass(frozen=True)

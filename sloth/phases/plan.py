@@ -11,12 +11,12 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain, count, islice
 
+from sloth.addon_manager.ingress import find_address_pool
 from sloth.backup.volumes import list_kept_volumes
-from sloth.catalogue.ingress import find_address_pool
 from sloth.errors import ConfigError
 from sloth.mesh.addressing import POD_PREFIX, count_max_nodes, free_mesh_addresses, free_pod_cidrs, is_in_network
-from sloth.model.goal import PendingChange
 from sloth.model.node import Lease
+from sloth.model.pending_change import PendingChange
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, PoolSpec

@@ -12,7 +12,7 @@ from sloth.model.hardening import CIS
 from sloth.model.node import Node
 from sloth.model.phase import PhaseRequest, PhaseRun, Say
 from sloth.node_setup.hardening import EXEMPT_NAMESPACES
-from sloth.phases.server import build_api_request, find_working_server
+from sloth.phases.find_server import build_api_request, find_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client

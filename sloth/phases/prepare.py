@@ -13,19 +13,19 @@ from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Put, Script, Step, Upload, script_from_steps
-from sloth.node_setup.disks import DISK_CHECK
-from sloth.node_setup.history import FOLDER as HISTORY_FOLDER
-from sloth.node_setup.history import history_steps
-from sloth.node_setup.inventory import add_paths_to_inventory
+from sloth.node_setup.data_disks import DISK_CHECK
+from sloth.node_setup.host_inventory import add_paths_to_inventory
+from sloth.node_setup.metrics_history import FOLDER as HISTORY_FOLDER
+from sloth.node_setup.metrics_history import history_steps
 from sloth.node_setup.node_artifacts import with_images_on_all_nodes
-from sloth.phases.architectures import record_architectures
-from sloth.phases.cloud_filter import cloud_filter_steps
-from sloth.phases.disk_space import require_disk_space
+from sloth.phases.completion_marker import FOLDER as STAMPS
+from sloth.phases.completion_marker import digest_steps, is_stamped, with_stamp
 from sloth.phases.etcd_version import record_component_versions
-from sloth.phases.inventory import build_prepare_inventory_steps, warn_about_replaced_files
-from sloth.phases.nat import nat_steps
-from sloth.phases.stamp import FOLDER as STAMPS
-from sloth.phases.stamp import digest_steps, is_stamped, with_stamp
+from sloth.phases.hosts.cloud_filter import cloud_filter_steps
+from sloth.phases.hosts.disk_space import require_disk_space
+from sloth.phases.hosts.inventory import build_prepare_inventory_steps, warn_about_replaced_files
+from sloth.phases.hosts.nat import nat_steps
+from sloth.phases.machines.architectures import record_architectures
 
 STAMP = "prepare"
 HISTORY_STAMP = "history"

@@ -8,15 +8,15 @@ from shlex import quote
 from typing import Any
 
 from sloth.clouds.node_identity import find_cloud
-from sloth.model import missed
+from sloth.model import missed_changes
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Node
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.public_key import strip_key_comment
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Step, script_from_steps
+from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.sshd import RELOAD_SSHD
-from sloth.node_setup.text import HOSTING
 from sloth.phases.connect import Connect
 from sloth.phases.logins import LoginFor
 
@@ -44,11 +44,14 @@ def remove_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor
     if lacking:
         yield UpdateRecord(change=with_present_key)
     scripts = {
-        node.name: script_from_steps(_build_revoke_steps(node, missed.list_old_ssh_keys(record, node.name))) for node in nodes
+        node.name: script_from_steps(_build_revoke_steps(node, missed_changes.list_old_ssh_keys(record, node.name)))
+        for node in nodes
     }
     yield Each(title="remove the old key", scripts=scripts)
-    if behind := [name for name in names if missed.SSH_KEY in record.node(name).missed]:
-        record = yield UpdateRecord(change=lambda record: missed.clear_missed_changes(record, behind, [missed.SSH_KEY]))
+    if behind := [name for name in names if missed_changes.SSH_KEY in record.node(name).missed]:
+        record = yield UpdateRecord(
+            change=lambda record: missed_changes.clear_missed_changes(record, behind, [missed_changes.SSH_KEY])
+        )
     return replace(cluster, record=record, changed=cluster.changed | set(names))
 
 
@@ -106,7 +109,9 @@ def with_rotation_ended(record: Record, away: list[str]) -> Record:
 
 def _with_missed_key_removal(record: Record, away: list[str]) -> Record:
     for name in away:
-        record = missed.add_missed_change(record, [name], missed.SSH_KEY, "\n".join(missed.list_old_ssh_keys(record, name)))
+        record = missed_changes.add_missed_change(
+            record, [name], missed_changes.SSH_KEY, "\n".join(missed_changes.list_old_ssh_keys(record, name))
+        )
     return record
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from sloth.catalogue.address_pool import describe_off_network_ranges
+from sloth.addon_manager.address_pool import describe_off_network_ranges
 from sloth.errors import ConfigError, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node

@@ -12,11 +12,11 @@ from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.model.cloud import Found, PublicAddress
 from sloth.model.ownership import get_resource_key
+from sloth.pulumi.cloud_reader import PulumiReader
 from sloth.pulumi.program import build_program_from_function
-from sloth.pulumi.reader import PulumiReader
-from sloth.pulumi.restore import RAW_STATE_DELTA_KEY
 from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.supervise import run_supervised
+from sloth.pulumi.undo_drift import RAW_STATE_DELTA_KEY
 from sloth.pulumi.workspace import Engine
 
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from functools import partial
 
-from sloth.model.identity import get_cluster_id
+from sloth.model.cluster_id import get_cluster_id
 from sloth.model.node import Machine
 from sloth.model.plan import MachineRequest
-from sloth.pulumi import notes
+from sloth.pulumi import success_marker
+from sloth.pulumi.apply_stack import import_nodes
 from sloth.pulumi.events import get_logical_name
 from sloth.pulumi.machines import CloudMachines
-from sloth.pulumi.settle import import_nodes
 from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.stack_task import find_owner_node
 from sloth.pulumi.supervise import run_supervised
-from sloth.pulumi.task import find_owner_node
 
 
 class AdoptingMachines(CloudMachines):
@@ -28,7 +28,7 @@ class AdoptingMachines(CloudMachines):
     def adopt(self, wanted: Sequence[MachineRequest], names: Collection[str]) -> None:
         """Import the current resources of these nodes into Pulumi's state, replacing the former ones. Raises SlothError."""
         for name in self._stacks():
-            notes.clear_success_marker(self.engine.work, name)  # a note says that the state has missed nothing
+            success_marker.clear_success_marker(self.engine.work, name)  # a note says that the state has missed nothing
         self._inventory.reset()
         plans = self._plans(self._recorded(), {request.name: request for request in wanted})
         shared = None

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 from sloth import tracing
 from sloth.errors import Interrupted
-from sloth.pulumi.private_servers import substitute_socket_addresses
+from sloth.pulumi.grpc_unix_sockets import substitute_socket_addresses
 
 if TYPE_CHECKING:
     from pulumi.automation import CommandResult

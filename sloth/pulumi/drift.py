@@ -13,7 +13,7 @@ from typing import Any
 
 from sloth.model.cloud_drift import Marks
 from sloth.pulumi.events import UNKNOWN, Change, Report, ResourceReading, contains_secret
-from sloth.pulumi.kept import DERIVED_TAGS, Kept, Path, PropertyDiff, examine_property, remove_kept_from_inputs
+from sloth.pulumi.property_ownership import DERIVED_TAGS, Kept, Path, PropertyDiff, examine_property, remove_kept_from_inputs
 
 TAGS = ("tags", "labels")
 _ALL_TAGS = DERIVED_TAGS | frozenset(TAGS)

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from sloth.artifacts.layout import Variant
 from sloth.artifacts.local_program import MIRROR, fetch_program, ignore_event, install_program
-from sloth.artifacts.lock import share_pin
-from sloth.artifacts.obstacles import is_tls_or_proxy_error
+from sloth.artifacts.lock_file import share_pin
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.tls_proxy_errors import is_tls_or_proxy_error
 from sloth.contracts.cloud import Sdk
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir, data_dir
 from sloth.model.architecture import get_local_platform
-from sloth.pulumi import plugins, tool
+from sloth.pulumi import cli_binary, plugins
 
 LOCK = "sloth.lock"  # in the data directory: what this machine pins, whichever spec is at hand
 
@@ -29,7 +29,11 @@ def install_pulumi_cli(emit: Emit = ignore_event, *, authorities: str = "") -> P
     """Install the pinned Pulumi CLI from a mirror, its release, or its Go module. Raises MachinesError."""
     try:
         return install_program(
-            tool.build_cli_need(), tool.get_pinned_cli_path(cache_dir()), emit, sources=tool.SOURCE, authorities=authorities
+            cli_binary.build_cli_need(),
+            cli_binary.get_pinned_cli_path(cache_dir()),
+            emit,
+            sources=cli_binary.SOURCE,
+            authorities=authorities,
         )
     except MachinesError as error:
         if error.code == "artifacts/servers-refuse":  # spec.artifacts says nothing about the engine
@@ -48,7 +52,7 @@ def install_plugin(sdk: Sdk, emit: Emit = ignore_event, *, locks: Sequence[Path]
     private(locks[0].parent)
     share_pin(variant, locks)
     try:
-        binary = fetch_program(need, emit, sources=tool.SOURCE, lock=locks[0], authorities=authorities)
+        binary = fetch_program(need, emit, sources=cli_binary.SOURCE, lock=locks[0], authorities=authorities)
         share_pin(variant, locks)
         return plugins.install_plugin_binary(get_pulumi_home(), sdk, binary)
     except MachinesError as error:

@@ -11,9 +11,9 @@ from typing import Any
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, MachinesError
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.identity import get_cluster_id, predates_cluster_id
+from sloth.model.cluster_id import get_cluster_id, predates_cluster_id
+from sloth.model.created_resources import CreatedResources, read_created_resources
 from sloth.model.kept_address import is_kept
-from sloth.model.originals import CreatedResources, read_created_resources
 from sloth.model.ownership import (
     Deletion,
     Evidence,
@@ -25,13 +25,13 @@ from sloth.model.ownership import (
     may_serve_others,
 )
 from sloth.model.record import Record
-from sloth.pulumi import doubts, notes
+from sloth.pulumi import success_marker, unproven_resources
+from sloth.pulumi.cloud_reader import PulumiReader
 from sloth.pulumi.events import get_logical_name
-from sloth.pulumi.keeping import is_only_imported
-from sloth.pulumi.obstacles import list_network_users, select_foreign
-from sloth.pulumi.reader import PulumiReader
+from sloth.pulumi.foreign_servers import list_network_users, select_foreign
+from sloth.pulumi.preserve_external_values import is_only_imported
 from sloth.pulumi.stack import PulumiStack
-from sloth.pulumi.unlisted import describe_state_resources, find_moved_volumes, find_unlisted
+from sloth.pulumi.unlisted_resources import describe_state_resources, find_moved_volumes, find_unlisted
 
 
 @dataclass(kw_only=True)
@@ -92,7 +92,7 @@ class Inventory:
             self._drop_deleted(self.owners().ours)  # the cluster has a successor, so a list that lags may be all that is left
         if self._settled is None:
             self._settled = self._complete_nodes_by_markers() | self._complete_nodes_by_record()
-            self._doubted |= doubts.load_unproven_keys(self.stacks()[0].engine.work, get_cluster_id(self._record()))
+            self._doubted |= unproven_resources.load_unproven_keys(self.stacks()[0].engine.work, get_cluster_id(self._record()))
         owners = self.owners()
         kept = [item for item in (*owners.unproven, *owners.retained) if item.kind == "volume"]
         self._attached = {get_resource_key(item): item for item in self._listed if item.token and (item.external or item in kept)}
@@ -110,7 +110,7 @@ class Inventory:
         """Save the resources whose ownership is unproven, for a later deletion that continues this one."""
         cluster_id = get_cluster_id(self._record())
         if cluster_id and self._doubted:
-            doubts.save_unproven_keys(self.stacks()[0].engine.work, cluster_id, self._doubted)
+            unproven_resources.save_unproven_keys(self.stacks()[0].engine.work, cluster_id, self._doubted)
 
     def disks(self) -> list[Found]:
         """Return the nodes' disks, including the disks that appear only in Pulumi's state."""
@@ -285,7 +285,7 @@ class Inventory:
         """Return the nodes of the stacks whose last operation succeeded, plus "" if the first stack is one of those."""
         settled: set[str] = set()
         for stack in self.stacks() if self.list_servers_in_state() else ():
-            if note := notes.read_success_marker(stack.engine.work, stack.name):
+            if note := success_marker.read_success_marker(stack.engine.work, stack.name):
                 settled.update(note.servers, [""] if stack.name == self.cloud.name else [])
         return frozenset(settled)
 

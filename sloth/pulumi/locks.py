@@ -13,10 +13,10 @@ from pathlib import Path
 from typing import Protocol
 
 from sloth.errors import StateError
-from sloth.files.durable import replace_file
+from sloth.files.atomic_write import replace_file
 from sloth.files.folders import get_file_age, private
-from sloth.files.presence import is_dir, is_file
-from sloth.pulumi.holders import ABANDONED_LOCK_SECONDS, is_pulumi_running
+from sloth.files.path_exists import is_dir, is_file
+from sloth.pulumi.lock_holders import ABANDONED_LOCK_SECONDS, is_pulumi_running
 
 _FOLDER = ".pulumi/locks/organization"
 

@@ -7,51 +7,51 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
-from sloth.catalogue.ingress import list_keeping_pools
-from sloth.clouds.access import with_control_plane_sources
-from sloth.clouds.choose import catalogue_request, skipped_size_notes, undersized_node_notes
-from sloth.clouds.faults import unusable_cloud_error
+from sloth.addon_manager.ingress import list_keeping_pools
+from sloth.clouds.availability_errors import unusable_cloud_error
+from sloth.clouds.firewall_access import with_control_plane_sources
 from sloth.clouds.images import Images
-from sloth.clouds.places import Placements
+from sloth.clouds.placement import catalogue_request, skipped_size_notes, undersized_node_notes
+from sloth.clouds.pool_matching import Placements
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.model.cloud import CloudPlan, Found
+from sloth.model.cluster_id import get_cluster_id
+from sloth.model.created_resources import CreatedResources
+from sloth.model.disk_sizes import MeasuredSizes
+from sloth.model.dns_records import NamePlan
 from sloth.model.event import Activity, Event
-from sloth.model.identity import get_cluster_id
-from sloth.model.names import NamePlan
 from sloth.model.node import Machine
-from sloth.model.originals import CreatedResources
 from sloth.model.ownership import Deletion, Owners, describe_resource, get_resource_key
 from sloth.model.plan import SERVER, MachineChange, MachineRequest
 from sloth.model.record import EMPTY, Record
 from sloth.model.secret import Secret
-from sloth.model.sizes import MeasuredSizes
 from sloth.model.spec import AccessSpec, ClusterSpec
-from sloth.pulumi import layout, notes, settle
-from sloth.pulumi.account import ALL_IS_GONE, refuse_empty_account, refuse_other_account
-from sloth.pulumi.additions import find_added_dns_records
-from sloth.pulumi.addresses import KeptAddresses
-from sloth.pulumi.admission import allow_address_in_stack
-from sloth.pulumi.capacity import clean_up_refused_servers
+from sloth.pulumi import apply_stack, stack_layout, success_marker
+from sloth.pulumi.account_check import ALL_IS_GONE, refuse_empty_account, refuse_other_account
+from sloth.pulumi.allow_address import allow_address_in_stack
+from sloth.pulumi.apply_stack import Task
+from sloth.pulumi.capacity_cleanup import clean_up_refused_servers
+from sloth.pulumi.cloud_queries import query_cloud
+from sloth.pulumi.cloud_reader import PulumiReader
+from sloth.pulumi.dns_records import ApiDnsRecords, get_dns_stack_name
 from sloth.pulumi.events import Report
-from sloth.pulumi.existing import check_existing_network
+from sloth.pulumi.existing_network import check_existing_network
+from sloth.pulumi.external_additions import find_added_dns_records
 from sloth.pulumi.inventory import Inventory
-from sloth.pulumi.missing import require_servers_deleted, select_unchanged_placements
-from sloth.pulumi.names import ApiDnsRecords, get_dns_stack_name
-from sloth.pulumi.patience import retry_while_busy
-from sloth.pulumi.placing import measure_nodes, place_nodes
+from sloth.pulumi.kept_addresses import KeptAddresses
+from sloth.pulumi.missing_servers import require_servers_deleted, select_unchanged_placements
+from sloth.pulumi.node_placement import measure_nodes, place_nodes
 from sloth.pulumi.plan_rows import to_plan_row
 from sloth.pulumi.program import Answers
 from sloth.pulumi.protections import find_protected_resources
-from sloth.pulumi.questions import query_cloud
-from sloth.pulumi.reader import PulumiReader
-from sloth.pulumi.settle import Task
+from sloth.pulumi.retry import retry_while_busy
 from sloth.pulumi.ssh_key import list_retired_keys
 from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.stopped_servers import refuse_stopped_servers, with_start_hint
 from sloth.pulumi.supervise import STOP_TIMEOUT, run_supervised
-from sloth.pulumi.switched_off import refuse_stopped_servers, with_start_hint
 from sloth.pulumi.taken_names import refuse_taken_names
 from sloth.pulumi.teardown import Teardown
 from sloth.pulumi.workspace import Engine
@@ -344,13 +344,13 @@ class CloudMachines(Machines):
         record = self.record()
         key = next((each.ssh_public_key for each in requests.values()), record.ssh_public_key if record else "")
         boot = {name: self.user_data(request) for name, request in requests.items()}
-        plan = partial(layout.build_stack_plans, self.cloud, self.spec, placements, ssh_public_key=key, user_data=boot)
+        plan = partial(stack_layout.build_stack_plans, self.cloud, self.spec, placements, ssh_public_key=key, user_data=boot)
         access = with_control_plane_sources(self.access(), self.spec, record, self.cloud.name)
         return self._addresses.assign(plan(access=access, cluster_id=get_cluster_id(record)))
 
     def _preview_stacks(self, tasks: Mapping[str, Task]) -> tuple[list[Report], Answers]:
         """Preview these stacks; return the changes and the outputs of the first."""
-        jobs = {name: lambda task=task: settle.preview_changes(task) for name, task in tasks.items()}
+        jobs = {name: lambda task=task: apply_stack.preview_changes(task) for name, task in tasks.items()}
         seen = run_supervised(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)
         return [report for report, _ in seen.values()], next((answers for _, answers in seen.values()), Answers())
 
@@ -364,10 +364,12 @@ class CloudMachines(Machines):
         off: frozenset[str] = frozenset(),
     ) -> dict[str, Task]:
         found = self._find_resources()
-        going = [layout.build_server_plan(name, placement, None) for name, placement in self._recorded().items() if name in gone]
+        going = [
+            stack_layout.build_server_plan(name, placement, None) for name, placement in self._recorded().items() if name in gone
+        ]
         tasks = {}
         for number, plan in plans.items():
-            name = layout.stack_name(self.cloud.name, number)
+            name = stack_layout.stack_name(self.cloud.name, number)
             tasks[name] = Task(
                 cloud=self.cloud,
                 stack=PulumiStack(self.engine, name),
@@ -410,7 +412,7 @@ class CloudMachines(Machines):
 
     def _apply_task(self, task: Task) -> tuple[bool, Answers]:
         try:
-            return settle.apply_stack_plan(task)
+            return apply_stack.apply_stack_plan(task)
         except MachinesError as error:
             task.stack.take_back(self.cloud.halves)
             if error.code == "cloud/capacity":
@@ -447,6 +449,6 @@ class CloudMachines(Machines):
     def _stacks(self) -> list[str]:
         """Return the names of all stacks in the record or on this machine."""
         numbers = {int(str(placement.get("stack", 0))) for placement in self._recorded().values()}
-        names = {layout.stack_name(self.cloud.name, number) for number in {0, *numbers}}
+        names = {stack_layout.stack_name(self.cloud.name, number) for number in {0, *numbers}}
         apart = {get_dns_stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these
-        return sorted(names | (set(notes.list_local_stacks(self.engine.work)) - apart))
+        return sorted(names | (set(success_marker.list_local_stacks(self.engine.work)) - apart))

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from sloth.model.cloud_drift import ADDED
+from sloth.model.disk_sizes import GROWING, describe_disk, is_disk_growth_requested, list_disks
 from sloth.model.plan import Action, MachineChange
-from sloth.model.sizes import GROWING, describe_disk, is_disk_growth_requested, list_disks
 from sloth.pulumi.events import Change
-from sloth.pulumi.placing import describe_placement
+from sloth.pulumi.node_placement import describe_placement
 from sloth.pulumi.sizes import map_disks_to_resources
-from sloth.pulumi.task import find_owner_node
+from sloth.pulumi.stack_task import find_owner_node
 
 
 def to_plan_row(

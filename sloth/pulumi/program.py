@@ -10,11 +10,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from sloth.clouds.owning import collect_ownership_marks
+from sloth.clouds.property_ownership import collect_ownership_marks
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan
 from sloth.model.cloud_drift import AddedEntry, Corrections, Marks
-from sloth.pulumi.keeping import KeptByName, add_kept_to_properties, encode_receipt
+from sloth.pulumi.preserve_external_values import KeptByName, add_kept_to_properties, encode_receipt
 from sloth.pulumi.stack import Program, to_camel_case
 
 BATCH = 50  # servers declared at once: each keeps most of a megabyte busy until it is known

@@ -12,7 +12,7 @@ from sloth.model.cloud import Found
 from sloth.model.cloud_drift import CloudReader, LiveResource
 from sloth.model.event import Event
 from sloth.model.ownership import get_resource_key
-from sloth.pulumi.reader import PulumiReader
+from sloth.pulumi.cloud_reader import PulumiReader
 from sloth.pulumi.workspace import Engine
 
 UNPROTECTED = "SLOTH_NOTHING_IS_PROTECTED"  # set by a user whose credentials cannot read protections

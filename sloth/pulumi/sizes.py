@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from sloth.clouds.places import Placement
+from sloth.clouds.pool_matching import Placement
 from sloth.errors import MachinesError
 from sloth.model.cloud import Found
 from sloth.model.cloud_drift import CloudReader, LiveResource
+from sloth.model.disk_sizes import SYSTEM_DISK, MeasuredSizes, Sizing
 from sloth.model.event import Event
-from sloth.model.sizes import SYSTEM_DISK, MeasuredSizes, Sizing
+from sloth.pulumi.cloud_reader import PulumiReader
+from sloth.pulumi.error_translation import translate_failure
 from sloth.pulumi.events import Report, ResourceReading, get_logical_name
-from sloth.pulumi.faults import translate_failure
-from sloth.pulumi.reader import PulumiReader
-from sloth.pulumi.task import Task
+from sloth.pulumi.stack_task import Task
 
 Live = Mapping[str, Mapping[str, Any]]  # logical name -> properties at the cloud
 

@@ -14,14 +14,14 @@ from sloth.errors import MachinesError
 from sloth.model.event import Event
 from sloth.model.public_key import strip_key_comment
 from sloth.model.record import Record
-from sloth.model.words import format_short_list
-from sloth.pulumi import notes
-from sloth.pulumi.compare import Comparison, compare_stack_with_cloud
+from sloth.model.text_formatting import format_short_list
+from sloth.pulumi import success_marker
+from sloth.pulumi.compare_stack import Comparison, compare_stack_with_cloud
 from sloth.pulumi.events import Change, Report
 from sloth.pulumi.import_delete import import_and_destroy
 from sloth.pulumi.stack import PulumiStack
-from sloth.pulumi.task import Task
-from sloth.pulumi.unlisted import map_server_ids
+from sloth.pulumi.stack_task import Task
+from sloth.pulumi.unlisted_resources import map_server_ids
 
 
 @dataclass(frozen=True)
@@ -56,7 +56,7 @@ def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
     cloud = task.cloud.name
     task.stack.engine.before_change()
     task.stack.engine.emit(Event(kind="note", title=f"{cloud}: replacing the SSH key for new machines"))
-    notes.clear_success_marker(task.folder, task.stack.name)
+    success_marker.clear_success_marker(task.folder, task.stack.name)
     stack = PulumiStack(task.stack.engine, f"{cloud}-strays")
     ids = {(key.change.token, key.change.name): key.id}
     import_and_destroy(stack, [ids], partial(stack.take_over, task.cloud), stack.destroy)

@@ -17,14 +17,14 @@ from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesError, StateError
 from sloth.files.folders import private
 from sloth.model.cloud import EMPTY
-from sloth.pulumi.cleanup import SdkWarningFilter, ignore_log_errors
+from sloth.pulumi.config_errors import preserve_config_error
+from sloth.pulumi.error_translation import is_missing_resource_error, translate_failure
 from sloth.pulumi.events import SECRET_KEY, Progress, Report, get_logical_name
-from sloth.pulumi.faults import is_missing_resource_error, translate_failure
-from sloth.pulumi.holders import LockHolders
+from sloth.pulumi.grpc_unix_sockets import use_private_unix_sockets
+from sloth.pulumi.lock_holders import LockHolders
 from sloth.pulumi.plugins import version
-from sloth.pulumi.private_servers import use_private_unix_sockets
-from sloth.pulumi.refusals import preserve_config_error
-from sloth.pulumi.spans import ResourceSpans
+from sloth.pulumi.sdk_cleanup import SdkWarningFilter, ignore_log_errors
+from sloth.pulumi.tracing_spans import ResourceSpans
 from sloth.pulumi.workspace import Engine, open_stack, prepare_work_directory
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from sloth.engine.fan_out import fan_out
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.model.cloud import LONGEST_WAIT
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 T = TypeVar("T")
 STALL_GRACE_SECONDS = 600.0  # seconds of silence beyond a plugin's own limit, so that the plugin reports what it waited for

@@ -12,14 +12,14 @@ from sloth.errors import MachinesError
 from sloth.model.cloud import EMPTY, Found
 from sloth.model.event import Event
 from sloth.model.ownership import Owners, describe_obstacles, describe_resource, describe_resources_in_use, get_resource_key
-from sloth.pulumi import notes
+from sloth.pulumi import success_marker
+from sloth.pulumi.destroy_stack import destroy_remaining
 from sloth.pulumi.import_delete import import_and_destroy
 from sloth.pulumi.inventory import Inventory, build_import_ids
-from sloth.pulumi.patience import retry_while_busy
+from sloth.pulumi.retry import retry_while_busy
 from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.supervise import run_supervised
-from sloth.pulumi.unrecorded import find_unrecorded_rules
-from sloth.pulumi.vanished import destroy_remaining
+from sloth.pulumi.unrecorded_firewall_rules import find_unrecorded_rules
 from sloth.pulumi.workspace import Engine
 
 _KINDS_DELETED_FIRST = ("server", "load balancer")
@@ -76,7 +76,7 @@ class Teardown:
                 self._raise_if_obstructed(error)
             raise
         for stack in stacks:
-            notes.clear_success_marker(self.engine.work, stack.name)
+            success_marker.clear_success_marker(self.engine.work, stack.name)
             if not (owners.obstacles and stack.name == self.cloud.name):
                 stack.remove(force=not owners.trusts_state)
         for item in owners.ours:
@@ -142,7 +142,7 @@ class Teardown:
 
     def _destroy(self, stacks: Sequence[PulumiStack], only: Collection[str] | None = None) -> None:
         for stack in stacks:
-            notes.clear_success_marker(self.engine.work, stack.name)
+            success_marker.clear_success_marker(self.engine.work, stack.name)
         jobs = {
             each.name: partial(retry_while_busy, partial(destroy_remaining, each, only), self.engine, self.stop)
             for each in stacks

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from sloth.catalogue.address_pool import describe_removed_addresses
-from sloth.catalogue.notices import list_addon_warnings, list_component_removal_warnings, list_network_policy_warnings
+from sloth.addon_manager.address_pool import describe_removed_addresses
+from sloth.addon_manager.spec_warnings import list_addon_warnings, list_component_removal_warnings, list_network_policy_warnings
 from sloth.config.load import load_recorded_spec
-from sloth.model.bundled import BUNDLED
+from sloth.model.bundled_components import BUNDLED
 from sloth.model.command_needs import Command
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec

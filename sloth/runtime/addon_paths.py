@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from sloth.catalogue.source import build_missing_version_error
+from sloth.addon_manager.source import build_missing_version_error
 from sloth.config.load import Loaded
 from sloth.errors import ConfigError, raise_all
 from sloth.manifests.external_addon import ExternalAddons
@@ -42,7 +42,7 @@ def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]]
 def _check_env_file(loaded: Loaded, entry: AddonSpec, folder: Path) -> list[ConfigError]:
     """Read an application's `envFile`, and check the references that the spec's rules had to assume to be in that file."""
     # Slow to import, and most clusters have no application.
-    from sloth.applications.texts import list_resolution_errors
+    from sloth.applications.variable_resolution import list_resolution_errors
     from sloth.manifests.template_source import read_env_file
 
     try:

@@ -20,7 +20,7 @@ from sloth.hints import suggest_cert_renewal
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.runtime.missing_record import fetch_record
+from sloth.runtime.fetch_state import fetch_record
 from sloth.runtime.spec import cluster_name, list_cluster_names, load_selected_spec, state_of
 
 if TYPE_CHECKING:
@@ -90,7 +90,7 @@ def is_api_closed(record: Record) -> bool:
 def _choose_route(options: Options, record: Record, server: str, report: Callable[[str], None], *, via_ssh: bool) -> Route | None:
     from sloth.kube.proxies import find_environment_proxy
     from sloth.runtime.direct_route import DirectFirstRoute
-    from sloth.ssh.route import SshRoute
+    from sloth.ssh.api_tunnel import SshRoute
 
     members = [lease for lease in record.leases if lease.role == "control-plane" and record.node(lease.name).joined]
     if via_ssh and record.managed:
@@ -109,14 +109,14 @@ def _choose_route(options: Options, record: Record, server: str, report: Callabl
 
 
 def _explain_address_change(error: SlothError, options: Options, record: Record) -> None:
-    from sloth.runtime.admission import explain_address_change
+    from sloth.runtime.firewall_access import explain_address_change
 
     explain_address_change([error], load_selected_spec(options).spec, record)
 
 
 def list_api_endpoints(options: Options) -> list[ApiEndpoint]:
     """Return the API endpoints of the control-plane nodes that their providers report as running. Raises SlothError."""
-    from sloth.phases.survey import Survey
+    from sloth.phases.find_machines import Survey
     from sloth.runtime.context import run_context
 
     with run_context(options, load_selected_spec(options), _KUBE, lock=False, quiet=True) as context:

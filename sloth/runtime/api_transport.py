@@ -12,17 +12,17 @@ from sloth import tracing
 from sloth.contracts.api import ApiEndpoint, ApiSession, expires_within
 from sloth.errors import Interrupted
 from sloth.model.command_needs import LOOKUP
-from sloth.model.last_write import IS_LAST_WRITE
-from sloth.model.limits import stretched
 from sloth.model.options import Options
 from sloth.model.secret import Secret
+from sloth.model.timeout_factor import stretched
+from sloth.model.write_after_interrupt import IS_LAST_WRITE
 from sloth.runtime.audit import WriteLog
 from sloth.ssh.shared_logins import get_shared_logins
 
 if TYPE_CHECKING:
     from sloth.kube import Client, Connection
     from sloth.kube.telemetry.observer import About
-    from sloth.ssh.route import SshRoute
+    from sloth.ssh.api_tunnel import SshRoute
 
 ATTEMPTS = 10  # half a minute on average: an API server may be restarting, or its node be gone for a moment
 
@@ -93,7 +93,7 @@ class KubeTransport:
         from sloth.kube.http_sync import READ
         from sloth.kube.kubeconfig import merge, read
         from sloth.kube.retry import Policy
-        from sloth.ssh.route import SshRoute
+        from sloth.ssh.api_tunnel import SshRoute
 
         document = read(self._renew(kubeconfig).reveal().encode(), "of the state")
         route = SshRoute(lambda: endpoints, shared=self._shared) if endpoints else None
@@ -122,9 +122,9 @@ def renew_if_expired(kubeconfig: Secret, open_run: Callable[..., AbstractContext
     if not expires_within(kubeconfig, 1):
         return kubeconfig
     from sloth.phases.connect import Connect
-    from sloth.phases.kubeconfig import ReadKubeconfig
-    from sloth.phases.server import FindServer
-    from sloth.phases.survey import Survey
+    from sloth.phases.find_machines import Survey
+    from sloth.phases.find_server import FindServer
+    from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
 
     found = [kubeconfig]
     with open_run(LOOKUP, lock=False, quiet=True) as context:

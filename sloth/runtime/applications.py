@@ -9,23 +9,23 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 
 import msgspec
 
-from sloth.catalogue.ingress import has_own_ingress
+from sloth.addon_manager.ingress import has_own_ingress
 from sloth.errors import Interrupted, SlothError
-from sloth.files.durable import replace_file
+from sloth.files.atomic_write import replace_file
 from sloth.files.folders import private
+from sloth.files.msgspec_types import prepare
 from sloth.files.paths import cache_dir
-from sloth.files.prepared_types import prepare
 from sloth.health.addons import list_observed_entries
+from sloth.health.applications.http_probe import SECONDS
 from sloth.health.applications.observer import ApplicationObserver
-from sloth.health.applications.visit import SECONDS
 from sloth.health.observation import Observation, collect_tallies
-from sloth.health.tally import Tally
-from sloth.managed.reach import ReachApi
+from sloth.health.request_counts import Tally
+from sloth.managed.api_connection import ReachApi
 from sloth.model.cluster import Cluster
-from sloth.model.limits import stretched
 from sloth.model.phase import Phase, PhaseRun
+from sloth.model.timeout_factor import stretched
 from sloth.phases.connect import Connect
-from sloth.phases.server import build_api_request, find_working_server
+from sloth.phases.find_server import build_api_request, find_working_server
 from sloth.runtime.context import RunContext
 
 if TYPE_CHECKING:

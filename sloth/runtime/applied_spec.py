@@ -6,14 +6,14 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from sloth.backup.agreed_keep import with_previous_retention
-from sloth.backup.record import get_installed_schedule
-from sloth.catalogue.choice import list_default_addons
+from sloth.addon_manager.selection import list_default_addons
+from sloth.backup.confirmed_retention import with_previous_retention
+from sloth.backup.state_entries import get_installed_schedule
 from sloth.config.load import Loaded, load_recorded_spec
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.versions import RUNTIMES
-from sloth.node_setup.custom.values import collect_host_values
+from sloth.node_setup.custom.referenced_values import collect_host_values
 from sloth.phases.plan import is_node_in_spec
 from sloth.runtime.cluster_pins import collect_pins
 from sloth.runtime.lock_file import spec_folder

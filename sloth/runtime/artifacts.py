@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.catalogue.choice import chosen, list_untainted_images, uses_helm
+from sloth.addon_manager.selection import chosen, list_untainted_images, uses_helm
 from sloth.config.default_addons import with_defaults
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Emit, MakesMachines, Provider, WorksAhead
@@ -27,13 +27,13 @@ from sloth.model.versions import Components, minor, nearest_release
 from sloth.node_setup.credential_provider import credential_provider_needs
 from sloth.runtime.architectures import expected_architectures, refuse_mixed_image_tags
 from sloth.runtime.cluster_pins import with_cluster_pins
-from sloth.runtime.kept_version import choose_cluster_version
-from sloth.runtime.local_engine import require_supported_docker
+from sloth.runtime.docker import require_supported_docker
+from sloth.runtime.kubernetes_version import choose_cluster_version
 from sloth.runtime.lock_file import lock_path, peek_lock
-from sloth.runtime.references import require_cloud_addon_secrets
+from sloth.runtime.required_secrets import require_cloud_addon_secrets
 
 if TYPE_CHECKING:
-    from sloth.artifacts.ensure import NodeSource
+    from sloth.artifacts.provisioning import NodeSource
     from sloth.artifacts.registry_access import Registries
     from sloth.config.load import Loaded
     from sloth.contracts.transport import Transport
@@ -44,7 +44,7 @@ def prepare_deliveries(loaded: Loaded, command: Command, emit: Emit, record: Rec
 
     A command that does not fetch gets placeholders for what is missing.
     """
-    from sloth.runtime.versions import choose_version
+    from sloth.runtime.latest_versions import choose_version
 
     if command.artifacts in ("none", "on demand"):
         return {}
@@ -159,9 +159,9 @@ def with_node_downloads(transport: Transport, spec: ClusterSpec, emit: Emit) -> 
     """Return a transport that lets nodes download their artifacts, and that fetches locally any artifact it must upload."""
     if not uses_node_downloads(spec):
         return transport
-    from sloth.artifacts.fetch import Http, tls_context
+    from sloth.artifacts.http_download import Http, tls_context
     from sloth.artifacts.node_download.transport import DownloadingTransport
-    from sloth.artifacts.on_demand import OnDemandDownloader
+    from sloth.artifacts.on_demand_download import OnDemandDownloader
     from sloth.files.paths import cache_dir
 
     @cache
@@ -210,7 +210,7 @@ def fetch_artifacts(
     `providers` that use the artifacts can work ahead during a build. The artifacts named in `update` get new pins.
     The mirror may lack what nodes get from `node_source`. Raises ConfigError, MachinesError, StateError or UsageError.
     """
-    from sloth.artifacts.ensure import ensure_for_architectures
+    from sloth.artifacts.provisioning import ensure_for_architectures
     from sloth.runtime.components import pin_components
 
     spec = loaded.spec
@@ -290,7 +290,7 @@ def with_default_addons(loaded: Loaded, record: Record | None) -> Loaded:
 
 
 def _pin_addons(loaded: Loaded, version: str, artifacts: Sequence[Artifact]) -> None:
-    from sloth.artifacts.lock import read_lock
+    from sloth.artifacts.lock_file import read_lock
 
     files = {(each.name, each.kind): each.file for each in artifacts}
     pins = {
@@ -330,9 +330,9 @@ def find_known_artifacts(
 
     If any artifact is neither, return placeholders without digests.
     """
-    from sloth.artifacts.ensure import find_local_artifacts, select_required_needs
-    from sloth.artifacts.layout import Variant
-    from sloth.artifacts.lock import read_lock
+    from sloth.artifacts.lock_file import read_lock
+    from sloth.artifacts.mirror_layout import Variant
+    from sloth.artifacts.provisioning import find_local_artifacts, select_required_needs
     from sloth.files.paths import cache_dir
 
     spec = loaded.spec
@@ -389,7 +389,7 @@ def refuse_unbuildable(spec: ClusterSpec, version: str, delivery: Delivery) -> N
     """Raise the MachinesError that `up` would raise for an artifact that must be built but has no recipe."""
     if spec.artifacts.source != "build":
         return
-    from sloth.artifacts.build_from_source.source import require_buildable
+    from sloth.artifacts.build_from_source.go_builder import require_buildable
 
     present = {artifact.name for artifact in delivery.artifacts if artifact.sha256 and artifact.origin == "source"}
     missing = [
@@ -402,9 +402,9 @@ def _list_all_needs(
     loaded: Loaded, version: str, components: Components | None = None, *, older: bool = False, update: Sequence[str] = ()
 ) -> list[Need]:
     """List all needed artifacts. The artifacts for older clusters are included if the lock file pins them."""
-    from sloth.artifacts.ensure import keep_pinned_version
-    from sloth.artifacts.layout import Variant
-    from sloth.artifacts.lock import read_lock
+    from sloth.artifacts.lock_file import read_lock
+    from sloth.artifacts.mirror_layout import Variant
+    from sloth.artifacts.provisioning import keep_pinned_version
 
     distribution = registry.distribution(loaded.spec.kubernetes.distribution)
     more = distribution.older_needs(version)
@@ -439,14 +439,14 @@ def source_dirs(distribution: Distribution) -> Path:
 
 def read_pinned_images(loaded: Loaded, cloud: str) -> Mapping[str, str]:
     """A cloud's image ids by name, as pinned in sloth.lock. Raises StateError."""
-    from sloth.artifacts.lock import read_lock
+    from sloth.artifacts.lock_file import read_lock
 
     return read_lock(lock_path(loaded)).images.get(cloud, {})
 
 
 def pin_images(loaded: Loaded, record: Record) -> None:
     """Pin the images of the cluster's machines for later machines. Raises StateError."""
-    from sloth.artifacts.lock import read_lock
+    from sloth.artifacts.lock_file import read_lock
 
     for cloud in record.providers:
         placements = record.placements(cloud).values()

@@ -59,7 +59,7 @@ class CommandEntry:
         self.result = "ok"
 
     def begin(self) -> None:
-        from sloth.kube.audit.own_changes import describe_change
+        from sloth.kube.audit.non_api_changes import describe_change
 
         self._has_begun = True
         self._append({"event": "begin", **describe_change("run", "commands", self._command, cluster=self._cluster)})
@@ -86,12 +86,12 @@ class CommandEntry:
             raise
         finally:
             if self._has_begun:
-                from sloth.kube.audit.own_changes import describe_result
+                from sloth.kube.audit.non_api_changes import describe_result
 
                 self._append({"event": "end", **describe_result(self.result, round((time.monotonic() - self._started) * 1000))})
 
     def _append(self, entry: Mapping[str, Any]) -> None:
-        from sloth.kube.audit.own_changes import append_entry
+        from sloth.kube.audit.non_api_changes import append_entry
 
         try:
             append_entry(data_dir(self._options.state_dir) / "audit", {**entry, "id": self._id})

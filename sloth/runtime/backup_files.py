@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from sloth.backup.age_header import MAX_HEADER, OneTimeKey, make_one_time_key
-from sloth.backup.cms import DecryptionError
-from sloth.backup.formats import decrypt_cms_volume, is_encrypted_with_cms
-from sloth.backup.place import BackupLocation
-from sloth.backup.state import record_damage
-from sloth.backup.stored_file import DamagedFileError, decrypt_chunks
+from sloth.backup.cms_decryption import DecryptionError
+from sloth.backup.encrypted_stream import DamagedFileError, decrypt_chunks
+from sloth.backup.integrity import record_damage
+from sloth.backup.legacy_formats import decrypt_cms_volume, is_encrypted_with_cms
+from sloth.backup.location import BackupLocation
 from sloth.backup.volumes import KeptVolume, OpenedVolumeBackup
 from sloth.engine.adapters import Adapters
 from sloth.errors import KubernetesError
@@ -51,7 +51,7 @@ class Run(Protocol):
 @contextmanager
 def open_scratch_directory(context: Run) -> Iterator[Path]:
     """Yield a private temporary directory. The next run that holds the lock deletes the directories of killed runs."""
-    from sloth.backup.places import DECRYPTED_PREFIX
+    from sloth.backup.storage import DECRYPTED_PREFIX
 
     root = private(data_root(context.options) / "clusters" / context.loaded.spec.name)
     with tempfile.TemporaryDirectory(prefix=DECRYPTED_PREFIX, dir=root) as folder:
@@ -174,7 +174,7 @@ def _record_damage(context: Run, location: BackupLocation, file: str, damage: Da
 
 def _write_private_file(path: Path, pieces: Iterator[bytes]) -> str:
     """Write a file with mode 0600; return its SHA-256."""
-    from sloth.files.durable import explain_write_errors
+    from sloth.files.atomic_write import explain_write_errors
 
     digest = hashlib.sha256()
     with explain_write_errors(path.parent), open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as stream:

@@ -8,10 +8,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from sloth.backup.catalogue import open_backup_location
-from sloth.backup.on_control_plane import ControlPlaneLocation, build_listing_command, is_on_control_plane
-from sloth.backup.place import BackupLocation
-from sloth.backup.places import DECRYPTED_PREFIX, DirectoryLocation
-from sloth.backup.record import get_keyring
+from sloth.backup.control_plane_storage import ControlPlaneLocation, build_listing_command, is_on_control_plane
+from sloth.backup.location import BackupLocation
+from sloth.backup.state_entries import get_keyring
+from sloth.backup.storage import DECRYPTED_PREFIX, DirectoryLocation
 from sloth.config.load import Loaded
 from sloth.errors import Interrupted, ManyErrors, SlothError, StepError, flat
 from sloth.files.folders import private
@@ -22,9 +22,9 @@ from sloth.model.node import Login
 from sloth.model.options import Options
 from sloth.model.phase import PhaseRun
 from sloth.model.step import Ask, run_step
-from sloth.model.words import format_short_list
-from sloth.phases.looks import connect_phases
-from sloth.phases.silence import run_on_reachable_nodes
+from sloth.model.text_formatting import format_short_list
+from sloth.phases.discovery import connect_phases
+from sloth.phases.unreachable import run_on_reachable_nodes
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import data_root, peek_record
 

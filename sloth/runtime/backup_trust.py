@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from sloth.backup.catalogue import search_catalogue
+from sloth.backup.key_rotation import describe_newer_key, generate_successor_keys, with_successor_keys
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import get_keyring, require_private_key, with_merged_keys
-from sloth.backup.rotation import describe_newer_key, generate_successor_keys, with_successor_keys
+from sloth.backup.state_entries import get_keyring, require_private_key, with_merged_keys
 from sloth.errors import KubernetesError
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options

@@ -13,7 +13,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
-from sloth.files.presence import is_file
+from sloth.files.path_exists import is_file
 from sloth.model.artifact import Need
 from sloth.model.record import Record
 from sloth.runtime.lock_file import LOCK, lock_path
@@ -27,8 +27,8 @@ def collect_pins(record: Record, loaded: Loaded, *, is_whole_spec: bool) -> str:
 
     A run that has applied only a part of the spec may come from an older checkout, so the other stored pins are kept.
     """
-    from sloth.artifacts.entries import dump_index, parse_index
-    from sloth.artifacts.lock import read_lock
+    from sloth.artifacts.index_format import dump_index, parse_index
+    from sloth.artifacts.lock_file import read_lock
 
     path = lock_path(loaded)
     if not (path and is_file(path)):
@@ -47,9 +47,9 @@ def with_cluster_pins(
 
     The user's lock file is changed only if `writes` is set.
     """
-    from sloth.artifacts.ensure import is_pinned
-    from sloth.artifacts.entries import dump_index, parse_index
-    from sloth.artifacts.lock import Lock, read_lock
+    from sloth.artifacts.index_format import dump_index, parse_index
+    from sloth.artifacts.lock_file import Lock, read_lock
+    from sloth.artifacts.provisioning import is_pinned
 
     own, missing = Lock(None), []
     if record and record.founded and record.pins:

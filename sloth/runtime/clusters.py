@@ -95,7 +95,7 @@ class Fleet:
             self.vault.remove(name)
 
     def _log_change(self, verb: str, name: str, server: str = "") -> AbstractContextManager[object]:
-        from sloth.kube.audit.own_changes import describe_change, log_change
+        from sloth.kube.audit.non_api_changes import describe_change, log_change
 
         change = describe_change(verb, "connections", name, cluster=name, server=server)
         return log_change(data_dir(self._options.state_dir) / "audit", change)

@@ -19,17 +19,17 @@ import typer
 from typer._click import exceptions as click
 from typer.core import TyperCommand, TyperGroup
 
-from sloth.model import limits
+from sloth.model import timeout_factor
 from sloth.model.commands import can_connect_to_nodes, list_ineffective_options
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.runtime.duration_option import DurationOption, find_durations
 from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets
 from sloth.runtime.flags import Json, output_format_flag
-from sloth.runtime.forwarded_words import find_misread_option
+from sloth.runtime.forwarded_arguments import find_misread_option
 from sloth.runtime.help_text import PANEL, format_command_help
-from sloth.runtime.prompts import with_terminal_user
 from sloth.runtime.run_command import execute
+from sloth.runtime.terminal_user import with_terminal_user
 
 Files = Annotated[
     list[Path] | None,
@@ -67,7 +67,7 @@ StateUrl = Annotated[
 
 def _validate_timeout_factor(text: str) -> str:
     try:
-        limits.parse_factor(text)
+        timeout_factor.parse_factor(text)
     except ValueError as error:
         raise typer.BadParameter(str(error)) from None
     return text.strip()
@@ -76,11 +76,11 @@ def _validate_timeout_factor(text: str) -> str:
 TimeoutFactor = Annotated[
     str,
     typer.Option(
-        limits.OPTION,
-        envvar=limits.VARIABLE,
+        timeout_factor.OPTION,
+        envvar=timeout_factor.VARIABLE,
         metavar="NUMBER",
         callback=_validate_timeout_factor,
-        help=f"Multiply all time limits, for slow machines: 1 to {limits.MAX_FACTOR}.",
+        help=f"Multiply all time limits, for slow machines: 1 to {timeout_factor.MAX_FACTOR}.",
         show_default=False,
     ),
 ]
@@ -162,7 +162,7 @@ def subcommand(
                     if values[key] is not None:
                         values[key] = duration.parse(values[key])
                 options.lock_wait.timeout = values.pop("lock_timeout")
-                with limits.override_timeout_factor(options.timeout_factor):
+                with timeout_factor.override_timeout_factor(options.timeout_factor):
                     outcome = _run_subcommand(function, options, values, hints)
                 return replace(outcome, text=make_printable(outcome.text, lines=True))  # it may quote nodes and clusters
 
@@ -204,7 +204,7 @@ def _run_subcommand(function: Callable[..., Outcome], options: Options, values: 
         uses_kubeconfig="kubeconfig" in values and not is_selected,
     )
     if (options.env or options.files[1:]) and can_connect_to_nodes(_COMMAND_NAME.get()):
-        from sloth.runtime.missing_record import fetch_main_record
+        from sloth.runtime.fetch_state import fetch_main_record
 
         fetch_main_record(options)
     if options.env and options.cluster:

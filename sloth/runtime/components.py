@@ -9,10 +9,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.artifacts.ensure import ensure_artifacts
-from sloth.artifacts.entries import Entry
-from sloth.artifacts.lock import read_lock
-from sloth.artifacts.store import Store
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.index_format import Entry
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.contracts.components import PinsComponents
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
@@ -20,12 +20,12 @@ from sloth.files.paths import cache_dir
 from sloth.model.architecture import get_local_platform
 from sloth.model.artifact import Need
 from sloth.model.event import Event
-from sloth.model.limits import stretched
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
+from sloth.model.timeout_factor import stretched
 from sloth.model.versions import RUNTIMES, Components, format_minor_version, parse_version_numbers
 from sloth.node_setup.cni import choose_cni_component, with_cni_version
-from sloth.runtime.kept_version import get_spec_runtime_versions, is_untested, list_distribution_versions
+from sloth.runtime.kubernetes_version import get_spec_runtime_versions, is_untested, list_distribution_versions
 from sloth.runtime.lock_file import lock_path, peek_lock
 from sloth.runtime.mirror_versions import read_mirror_index, uses_mirror
 from sloth.versions.data import version_data

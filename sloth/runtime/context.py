@@ -14,24 +14,25 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry, tracing
-from sloth.backup.record import record_after_delete
 from sloth.backup.scripts import UploadSettings
+from sloth.backup.state_entries import record_after_delete
 from sloth.contracts.provider import Ends, Machines
 from sloth.contracts.state import hold_lock
+from sloth.dns.zone import OctoDns
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import DryRunAdapters, wrap_for_dry_run
+from sloth.engine.dry_run import DryRunAdapters, wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
-from sloth.files.durable import explain_read_errors
-from sloth.managed.refusals import NO_MACHINES, NO_MESH, refuse_managed
+from sloth.files.atomic_write import explain_read_errors
+from sloth.managed.unsupported_commands import NO_MACHINES, NO_MESH, refuse_managed
 from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.seal import RecordSeal
+from sloth.manifests.secret_encryption import RecordSeal
 from sloth.mesh.links_export import build_export
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
 from sloth.model.event import Event
-from sloth.model.link import LinkedCluster
+from sloth.model.linked_cluster import LinkedCluster
 from sloth.model.node import Login, Node
 from sloth.model.options import Options
 from sloth.model.outage import Outages
@@ -40,51 +41,50 @@ from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import LinkSpec
-from sloth.names.zone import OctoDns
-from sloth.phases.dns import published_names
+from sloth.phases.dependencies import Tools
+from sloth.phases.find_machines import list_provider_names
 from sloth.phases.logins import Logins
+from sloth.phases.machines.dns import published_names
 from sloth.phases.plan import plan_node_changes
-from sloth.phases.survey import list_provider_names
-from sloth.phases.tools import Tools
-from sloth.phases.unfinished import refuse_if_blocked
-from sloth.runtime.admission import allow_current_address, warn_of_address_change
+from sloth.phases.unfinished_operations import refuse_if_blocked
 from sloth.runtime.applied_spec import with_applied_spec
 from sloth.runtime.artifacts import pin_images, prepare_deliveries, prepare_delivery, with_default_addons, with_node_downloads
 from sloth.runtime.backup_files import KeptVolumeBackups
-from sloth.runtime.cloud_engine import delete_pulumi_files
 from sloth.runtime.counting_transport import CountingTransport
 from sloth.runtime.earlier_runs import resume_journal
-from sloth.runtime.kept_images import KeptImages
-from sloth.runtime.kept_version import choose_cluster_version, with_current_minor
+from sloth.runtime.firewall_access import allow_current_address, warn_of_address_change
+from sloth.runtime.image_archives import KeptImages
+from sloth.runtime.kubernetes_version import choose_cluster_version, with_current_minor
 from sloth.runtime.linked_clusters import load_linked_record, read_link_export
 from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.logins import build_node_login, generate_mesh_seed, generate_ssh_key
 from sloth.runtime.machines import are_all_stopped, make_machines, warn_if_provider_not_queried
 from sloth.runtime.maintenance import make_installer
 from sloth.runtime.missing_requirements import ensure_cloud_requirements
-from sloth.runtime.references import read_references
+from sloth.runtime.pulumi import delete_pulumi_files
+from sloth.runtime.required_secrets import read_references
 from sloth.runtime.run_errors import enrich_errors_on_failure, hide_failure
 from sloth.runtime.run_events import open_event_bus
-from sloth.runtime.run_start import collect_spec_warnings, finalize_spec, with_offered_minor
 from sloth.runtime.spec import data_root, git_cache_dir, state_address, state_of
-from sloth.runtime.spec_place import forget_spec_location, remember_applied_spec
-from sloth.runtime.sync.first_fetch import sync_with_repository
-from sloth.runtime.sync.guard import StateGuard
-from sloth.runtime.sync.older_spec import Scope, is_any_path, is_in_spec, with_applied_edits
-from sloth.runtime.sync.own_key import uses_user_key
-from sloth.runtime.sync.packing import collect_applied_files
-from sloth.runtime.sync.server_pins import write_cluster_pin
-from sloth.runtime.sync.wiring import guarded_by, is_idle_up, make_addon_fetcher, make_state_guard
+from sloth.runtime.spec_location import forget_spec_location, remember_applied_spec
+from sloth.runtime.spec_preflight import collect_spec_warnings, finalize_spec, with_offered_minor
+from sloth.runtime.state_sync.control_plane_pins import write_cluster_pin
+from sloth.runtime.state_sync.first_fetch import sync_with_repository
+from sloth.runtime.state_sync.guard import StateGuard
+from sloth.runtime.state_sync.guard_setup import guarded_by, is_idle_up, make_addon_fetcher, make_state_guard
+from sloth.runtime.state_sync.replica_format import collect_applied_files
+from sloth.runtime.state_sync.spec_edits import Scope, is_any_path, is_in_spec, with_applied_edits
+from sloth.runtime.state_sync.user_key_marker import uses_user_key
 from sloth.runtime.transfer_progress import make_transfer_view
 from sloth.runtime.waivers import ask_waiver
-from sloth.state.import_note import forget_import_note
-from sloth.state.places import forget_pointer
+from sloth.state.backends import forget_pointer
+from sloth.state.imported_files import forget_import_note
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.kube import Connection
-    from sloth.pulumi.managed import PulumiManagedService
-    from sloth.terminal.streams import LogFile
+    from sloth.pulumi.managed_cluster import PulumiManagedService
+    from sloth.terminal.line_views import LogFile
 
 MESH_EXPORT = Command("mesh-export", READING, on_managed=NO_MESH)
 
@@ -143,8 +143,8 @@ class RunContext:
     def _build_reach_phases(self) -> tuple[Phase, ...]:
         if not self.is_managed:
             return ()
-        from sloth.managed.cloud import FindCluster
-        from sloth.managed.reach import ReachApi
+        from sloth.managed.api_connection import ReachApi
+        from sloth.managed.cluster_phases import FindCluster
 
         # `down` has a survey anyway, and with it credentials that may be newer than the record's.
         return (FindCluster(), ReachApi()) if self.command.lifecycle == "deletes" else (ReachApi(), self.pin_images)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import SlothError
 
 if TYPE_CHECKING:
-    from sloth.ssh.route import SshRoute
+    from sloth.ssh.api_tunnel import SshRoute
 
 CONNECT_TIMEOUT = 3.0  # seconds for a connection; a firewall that drops packets costs them once
 

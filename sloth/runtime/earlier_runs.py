@@ -10,13 +10,13 @@ from sloth.model.event import Event
 
 if TYPE_CHECKING:
     from sloth.contracts.state import StoredState
-    from sloth.engine.journal import Journal
+    from sloth.engine.operation_log import Journal
 
 
 def resume_journal(state: StoredState, folder: Path, emit: Emit) -> Journal:
     """Clean up and report the leftovers of earlier runs, and open the operation log. The caller must hold the lock."""
-    from sloth.backup.places import delete_decrypted_leftovers
-    from sloth.engine.journal import Journal
+    from sloth.backup.storage import delete_decrypted_leftovers
+    from sloth.engine.operation_log import Journal
 
     delete_decrypted_leftovers(folder)
     for text in _list_earlier_run_notes(state, folder / "journal.jsonl"):
@@ -26,7 +26,7 @@ def resume_journal(state: StoredState, folder: Path, emit: Emit) -> Journal:
 
 def _list_earlier_run_notes(state: StoredState, journal: Path) -> list[str]:
     """Return the notes about earlier runs, such as a lock that was taken over or a run that was interrupted."""
-    from sloth.engine.journal import find_interrupted_run
+    from sloth.engine.operation_log import find_interrupted_run
 
     cut = find_interrupted_run(journal)
     return [text for text in (state.note, cut.text() if cut else "") if text]

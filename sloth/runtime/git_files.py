@@ -12,10 +12,10 @@ from typing import Any
 
 from sloth.config.load import Loaded, load
 from sloth.errors import ConfigError, ManyErrors, SlothError, flat
-from sloth.git.copy import LINK, SUBMODULE, Blob
+from sloth.git.bare_clone import LINK, SUBMODULE, Blob
 from sloth.kube.applying.manifests import Manifest, parse_manifests, prepare_for_apply
-from sloth.manifests.rendered import render_kustomization
-from sloth.manifests.repository import is_overlapping_path
+from sloth.manifests.git_repository import is_overlapping_path
+from sloth.manifests.renderers import render_kustomization
 from sloth.manifests.sources import ENDINGS, KUSTOMIZATIONS, Sources, Text
 from sloth.model.dns_services import is_octodns
 from sloth.model.spec import ClusterSpec

@@ -11,12 +11,12 @@ from pathlib import Path
 
 from sloth.config.load import Loaded, list_spec_files
 from sloth.errors import ConfigError, SlothError
+from sloth.git.bare_clone import BareClone, open_bare_clone
 from sloth.git.checkout import Checkout, find_checkout
-from sloth.git.copy import BareClone, open_bare_clone
 from sloth.git.remote import parse_remote
 from sloth.model.options import Options
 from sloth.runtime.spec import data_root, git_cache_dir, list_cluster_names, load_files, load_selected_spec, require_spec_files
-from sloth.runtime.spec_place import find_spec_location
+from sloth.runtime.spec_location import find_spec_location
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -7,31 +7,31 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
+from sloth.addon_manager.ingress import has_ingress
 from sloth.backup.offboarding import read_offboarding
 from sloth.backup.recent import read_recent_backups
 from sloth.backup.revocations import explain_due_rotations
-from sloth.catalogue.ingress import has_ingress
 from sloth.contracts.provider import Exposes
 from sloth.errors import Interrupted, SlothError
 from sloth.files.paths import cluster_dir
 from sloth.health.addons import list_observed_entries
 from sloth.health.backups import list_included_pvcs, list_uploaded_backups
-from sloth.health.rounds import read_maintenance_state
-from sloth.health.view import ADDONS, View
-from sloth.managed.cloud import FindCluster
+from sloth.health.cluster_view import ADDONS, View
+from sloth.health.maintenance import read_maintenance_state
+from sloth.managed.cluster_phases import FindCluster
 from sloth.managed.health import ManagedProbe
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
 from sloth.model.phase import Phase
 from sloth.model.record import Record
+from sloth.phases.discovery import connect_phases
 from sloth.phases.health_probe import HealthProbe, build_health_view
-from sloth.phases.looks import connect_phases
-from sloth.phases.unfinished import find_unfinished
+from sloth.phases.unfinished_operations import find_unfinished
+from sloth.runtime.backup_export import find_export_gap
 from sloth.runtime.context import RunContext
-from sloth.runtime.export_gap import find_export_gap
 from sloth.runtime.linked_clusters import load_linked_record
 from sloth.runtime.spec import data_root
-from sloth.runtime.volume_views import with_volume_backups
+from sloth.runtime.volume_inventory import with_volume_backups
 
 
 def probe_cluster_health(

@@ -13,7 +13,7 @@ from typing import Any
 from sloth.errors import StateError
 from sloth.files.encoding import decode_file
 from sloth.files.folders import private
-from sloth.files.presence import exists
+from sloth.files.path_exists import exists
 from sloth.files.yaml_edit import YamlEditor
 from sloth.kube.kubeconfig import paths
 from sloth.kube.kubeconfig_write import lock_kubeconfig, write_kubeconfig

@@ -10,7 +10,7 @@ from shlex import quote
 
 from sloth.errors import StateError
 from sloth.files.folders import private
-from sloth.files.presence import is_file
+from sloth.files.path_exists import is_file
 from sloth.files.yaml_edit import YamlEditor
 from sloth.kube.kubeconfig import paths
 from sloth.runtime.kubeconfig_merge import edit_kubeconfig, find_entry_index, list_section_entries, load, read_kubeconfig

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.files.durable import replace_file
+from sloth.files.atomic_write import replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cluster_dir
 from sloth.files.yaml_edit import YamlEditor

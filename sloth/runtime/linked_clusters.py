@@ -8,7 +8,7 @@ from pathlib import Path
 
 from sloth.errors import SlothError, UsageError
 from sloth.mesh.links_export import MAX_EXPORT_BYTES, parse_export, unusable_export_error
-from sloth.model.link import LinkedCluster
+from sloth.model.linked_cluster import LinkedCluster
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import LinkSpec

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import StateError
 
 if TYPE_CHECKING:
-    from sloth.artifacts.lock import Lock
+    from sloth.artifacts.lock_file import Lock
     from sloth.config.load import Loaded
 
 LOCK = "sloth.lock"
@@ -28,7 +28,7 @@ def lock_path(loaded: Loaded) -> Path | None:
 
 def peek_lock(spec_file: Path | str) -> Lock:
     """Read sloth.lock beside a spec. A damaged file counts as empty, because the commands that install something report it."""
-    from sloth.artifacts.lock import Lock, read_lock
+    from sloth.artifacts.lock_file import Lock, read_lock
 
     file = Path(spec_file)
     try:

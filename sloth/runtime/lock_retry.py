@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, TypeVar
 from sloth.errors import ManyErrors, SlothError, StateError
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options
-from sloth.model.words import format_age
+from sloth.model.text_formatting import format_age
 from sloth.runtime.restart import restart_after_catch_up
 
 if TYPE_CHECKING:

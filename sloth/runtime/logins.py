@@ -6,11 +6,11 @@ import secrets
 from dataclasses import replace
 
 from sloth import registry
-from sloth.backup.record import get_unfinished_restore
+from sloth.backup.state_entries import get_unfinished_restore
 from sloth.contracts.provider import LoginOptions
 from sloth.errors import ConfigError
 from sloth.mesh.invitations.login import with_invited_keys
-from sloth.model import missed
+from sloth.model import missed_changes
 from sloth.model.node import Identities, Login, Machine, Node
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -75,7 +75,7 @@ def _without_cluster_key(login: Login, record: Record, spec: ClusterSpec, user: 
     # A member whose machine has vanished stays `joined` while it gets a new one.
     is_new_machine = known.boot_public_key or not (known.mesh_public_key or spec.mesh.kind == "tailscale")
     is_set_up = known.is_complete and not is_new_machine and not get_unfinished_restore(record)
-    is_rotating = record.ssh_old_public or missed.SSH_KEY in known.missed  # a login must prove the new key
+    is_rotating = record.ssh_old_public or missed_changes.SSH_KEY in known.missed  # a login must prove the new key
     if is_set_up and not is_rotating and key in (login.key, login.first_key):
         login = replace(login, key=None if login.key == key else login.key, first_key=None, bastion=None)
         login = with_user_ssh_keys(login, user) if login.identities == Identities() else login

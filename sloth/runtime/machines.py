@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from sloth import registry
-from sloth.clouds.access import list_node_managed_providers
+from sloth.clouds.firewall_access import list_node_managed_providers
 from sloth.contracts.cloud import DEFAULT_LOGIN, Cloud
 from sloth.contracts.provider import Ends, Machines, MakesMachines, RecallsHosts, Stops
 from sloth.contracts.state import State
@@ -15,8 +15,8 @@ from sloth.errors import InternalError, SlothError
 from sloth.model.maintenance import get_local_node_name
 from sloth.model.record import Record
 from sloth.runtime.artifacts import read_pinned_images
-from sloth.runtime.cloud_engine import cloud_machines
-from sloth.runtime.open_run import OpenRun
+from sloth.runtime.context_protocol import OpenRun
+from sloth.runtime.pulumi import cloud_machines
 from sloth.runtime.recorded_machines import RecordedMachines, has_recorded_machines
 from sloth.runtime.spec import data_root, state_address
 

@@ -20,18 +20,18 @@ from sloth.runtime.spec import data_root, find_spec_folder, find_state_option, s
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.engine.adapters import Adapters
-    from sloth.pulumi.managed import PulumiManagedService
+    from sloth.pulumi.managed_cluster import PulumiManagedService
     from sloth.pulumi.workspace import Engine
 
 
 def build_managed_service(options: Options, loaded: Loaded, record: Record, adapters: Adapters) -> PulumiManagedService:
     """Build a managed cluster's Pulumi service. A missing requirement raises MachinesError, ConfigError or CredentialsError."""
-    from sloth.clouds.access import resolve_access
+    from sloth.clouds.firewall_access import resolve_access
     from sloth.clouds.public_address import public_address
-    from sloth.pulumi.managed import PulumiManagedService
+    from sloth.pulumi.managed_cluster import PulumiManagedService
     from sloth.pulumi.supervise import ActivityTimer
     from sloth.pulumi.workspace import SCRATCH_KEY
-    from sloth.runtime.cloud_engine import build_pulumi_settings
+    from sloth.runtime.pulumi import build_pulumi_settings
 
     spec = loaded.spec
     service, cloud = find_service_and_cloud(spec)
@@ -82,7 +82,7 @@ def localize_exec_entry(kubeconfig: str, options: Options, record: Record) -> st
     """Rewrite the kubeconfig's exec entry so that it finds this sloth, the record and the login from any directory and shell."""
     import yaml
 
-    from sloth.files.yaml_text import yaml_text
+    from sloth.files.yaml_writer import yaml_text
 
     document = yaml.safe_load(kubeconfig)
     entry = document["users"][0]["user"].get("exec")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.artifacts.entries import Entry
-from sloth.artifacts.fetch import tls_context
-from sloth.artifacts.from_mirror import MIRROR_HTTP, ExternalMirror
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.external_mirror import MIRROR_HTTP, ExternalMirror
+from sloth.artifacts.http_download import tls_context
+from sloth.artifacts.index_format import Entry
 from sloth.artifacts.newest_release import TIMEOUT, is_version_check_enabled
-from sloth.artifacts.store import Store
 from sloth.contracts.provider import Emit
 from sloth.errors import ConfigError, MachinesError
 from sloth.files.paths import cache_dir

@@ -11,11 +11,11 @@ from sloth.errors import SlothError
 from sloth.hints import add_selection_options
 from sloth.model.maintenance import get_local_node_name
 from sloth.runtime.confirmation import can_ask
+from sloth.runtime.context_protocol import OpenRun
 from sloth.runtime.lock_file import LOCK, lock_path
 from sloth.runtime.machines import MISSING_REQUIREMENT_CODES
-from sloth.runtime.open_run import OpenRun
 from sloth.runtime.recorded_machines import has_recorded_machines
-from sloth.runtime.references import read_references
+from sloth.runtime.required_secrets import read_references
 from sloth.runtime.spec import data_root
 
 if TYPE_CHECKING:

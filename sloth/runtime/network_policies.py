@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from sloth.catalogue.bundled import enforces_policies
+from sloth.addon_manager.bundled_components import enforces_policies
 from sloth.config.load import load_recorded_spec
-from sloth.model.bundled import NETWORK_POLICY
+from sloth.model.bundled_components import NETWORK_POLICY
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.api_access import load_admin_kubeconfig

@@ -10,8 +10,8 @@ from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.options import Outcome
 from sloth.model.outage import Leave, NodeStep, Outages, Pending
 from sloth.model.phase import Phase
-from sloth.phases.looks import api_phases
-from sloth.phases.outages import FindPendingPods, PredictOutages
+from sloth.phases.discovery import api_phases
+from sloth.phases.nodes.outages import FindPendingPods, PredictOutages
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext

@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.clouds.access import list_node_managed_clouds
+from sloth.clouds.firewall_access import list_node_managed_clouds
 from sloth.errors import UsageError
 from sloth.model.options import OVERLAY_FOLDER, Options
 from sloth.model.record import Record
 from sloth.runtime.spec import data_root, load
-from sloth.runtime.spec_place import list_applied_files, list_relative_spec_paths
+from sloth.runtime.spec_location import list_applied_files, list_relative_spec_paths
 from sloth.runtime.spec_references import list_references
 from sloth.runtime.spec_search import find_spec_files, peek_spec
 

@@ -17,12 +17,12 @@ from urllib.parse import urlsplit
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, MachinesError
 from sloth.model.cloud import Catalogue, PriceList, Size, Wanted
-from sloth.model.host_needs import HostNeeds
+from sloth.model.host_requirements import HostNeeds
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.net.no_proxy import bypasses_proxy, is_loopback
 from sloth.net.requests import is_url_allowed
-from sloth.net.trust import create_tls_context
+from sloth.net.tls_trust import create_tls_context
 
 T = TypeVar("T")
 _TIMEOUT = 10  # seconds

@@ -9,14 +9,14 @@ from typing import Any, NoReturn
 from sloth.config.differences import list_edited_settings
 from sloth.contracts.provider import Machines
 from sloth.errors import SlothError
-from sloth.model.names import NamePlan
+from sloth.model.dns_records import NamePlan
 from sloth.model.node import Machine
 from sloth.model.plan import MachineChange, MachineRequest
 from sloth.model.record import Record
 from sloth.model.recorded_machine import parse_machine
-from sloth.phases.dns import published_names
-from sloth.phases.kubeconfig import read_endpoint
-from sloth.runtime.open_run import OpenRun
+from sloth.phases.kubernetes.kubeconfig import read_endpoint
+from sloth.phases.machines.dns import published_names
+from sloth.runtime.context_protocol import OpenRun
 
 # Any other edit may change a firewall, a load balancer or a role.
 _NOT_FOR_PROVIDERS = tuple(

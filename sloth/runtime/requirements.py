@@ -21,10 +21,10 @@ from sloth.install_hints import find_install_command, list_absent_libraries, sug
 from sloth.model.event import Event
 from sloth.model.redaction import redact
 from sloth.model.spec import NetworkSpec
-from sloth.pulumi import plugins, tool
+from sloth.pulumi import cli_binary, plugins
 from sloth.pulumi.install import get_pulumi_home, install_plugin, install_pulumi_cli
 from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.references import NON_INTERACTIVE_KINDS
+from sloth.runtime.required_secrets import NON_INTERACTIVE_KINDS
 from sloth.runtime.spec_references import list_references
 
 if TYPE_CHECKING:
@@ -89,13 +89,13 @@ def _capture_error(check: Callable[..., object], *arguments: object) -> SlothErr
 
 def _check_pulumi(network: NetworkSpec) -> Requirement:
     try:
-        path, version = tool.find_cli(cache_dir())
+        path, version = cli_binary.find_cli(cache_dir())
     except SlothError as error:
         return Requirement(
             id="engine",
-            title=f"Pulumi engine {tool.VERSION}",
+            title=f"Pulumi engine {cli_binary.VERSION}",
             error=error,
-            fix=f"download the Pulumi engine {tool.VERSION}, or build it from its Go module (minutes, once)",
+            fix=f"download the Pulumi engine {cli_binary.VERSION}, or build it from its Go module (minutes, once)",
             fetch=lambda say: install_pulumi_cli(_make_progress_reporter(say), authorities=network.authorities_pem()),
         )
     return Requirement(id="engine", title="Pulumi engine", error=None, detail=f"{version}, {path}")

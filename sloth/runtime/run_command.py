@@ -45,7 +45,7 @@ def execute(options: Options, work: Callable[[], Outcome], name: str = "") -> in
     except (Exception, KeyboardInterrupt) as error:
         if isinstance(error, BrokenPipeError) and _is_stdout_reader_gone():
             return SIGPIPE_EXIT_CODE
-        from sloth.runtime.report import report_error
+        from sloth.runtime.error_report import report_error
 
         _complete_hints(error, options)
         code = report_error(error, options)
@@ -95,7 +95,7 @@ def handle_stdout_error(error: OSError, options: Options) -> int:
     if isinstance(error, BrokenPipeError) and _is_stdout_reader_gone():
         return SIGPIPE_EXIT_CODE
     from sloth.errors import MachinesError
-    from sloth.runtime.report import report_error
+    from sloth.runtime.error_report import report_error
 
     _discard_stdout()
     failure = MachinesError("host/output", f"cannot write the output: {error.strerror}", hint="df -h .")
@@ -144,13 +144,13 @@ def show_outcome(options: Options, outcome: Outcome) -> None:
             text = complete_next_lines(text, options)
         if outcome.kind in _PROSE_OUTCOME_KINDS and sys.stdout.isatty():
             from sloth.terminal.console import stdout
-            from sloth.terminal.sentences import print_sentences
+            from sloth.terminal.word_wrap import print_sentences
 
             print_sentences(stdout(options), text)
         else:
             sys.stdout.write(text + "\n")
     if outcome.reports_failure:
-        from sloth.runtime.report import report_error
+        from sloth.runtime.error_report import report_error
 
         sys.stdout.flush()  # in a log of both streams, the failure comes last too
         brief = outcome.brief_failure(options) if outcome.brief_failure and not options.verbose else ""

@@ -8,24 +8,24 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sloth.backup.record import has_backups, is_unchecked_import
-from sloth.clouds.access import add_firewall_hint
+from sloth.backup.state_entries import has_backups, is_unchecked_import
+from sloth.clouds.firewall_access import add_firewall_hint
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.hints import add_cluster_option, has_plain_up, replace_plain_up
 from sloth.model.command_needs import CHANGING_NODES
 from sloth.model.event import Event
-from sloth.model.gone_node import REFRESH
+from sloth.model.guessable_secrets import has_guessable_secret
+from sloth.model.lost_node_hints import REFRESH
 from sloth.model.record import Record
-from sloth.model.secret_guesses import has_guessable_secret
-from sloth.phases.no_room import advise_removing_first
-from sloth.phases.unfinished import find_blocker
-from sloth.runtime.admission import explain_address_change, is_access_unconfirmed
+from sloth.phases.machines.remove_first_advice import advise_removing_first
+from sloth.phases.unfinished_operations import find_blocker
+from sloth.runtime.context_protocol import OpenRun
+from sloth.runtime.firewall_access import explain_address_change, is_access_unconfirmed
 from sloth.runtime.missing_requirements import append_missing_requirements
-from sloth.runtime.open_run import OpenRun
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
-    from sloth.terminal.streams import LogFile
+    from sloth.terminal.line_views import LogFile
 
 _NOT_RUNNING = ("kubernetes/no-server", "kube/no-way", "usage/no-node", "usage/not-running")  # errors of a stopped cluster
 

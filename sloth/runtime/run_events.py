@@ -5,22 +5,22 @@ from __future__ import annotations
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
-from sloth.engine.bus import EventBus
+from sloth.engine.event_bus import EventBus
 from sloth.model.commands import get_command_for_verb
 from sloth.model.options import Options
 from sloth.runtime.audit import CommandEntry, is_in_logged_command
 from sloth.runtime.logs import rotate_logs
 from sloth.runtime.spec import data_root
-from sloth.terminal.uploads import OnlyUploads
+from sloth.terminal.upload_progress import OnlyUploads
 
 if TYPE_CHECKING:
-    from sloth.terminal.streams import LogFile
+    from sloth.terminal.line_views import LogFile
 
 
 def open_event_bus(
     stack: ExitStack, options: Options, cluster: str, verb: str, *, changes: bool, quiet: bool
 ) -> tuple[LogFile | None, EventBus]:
-    from sloth.terminal.streams import LogFile
+    from sloth.terminal.line_views import LogFile
 
     name = options.log_name or verb
     log = LogFile(rotate_logs(data_root(options), cluster, name, changes=changes)) if options.log_file else None

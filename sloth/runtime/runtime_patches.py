@@ -9,9 +9,9 @@ from sloth.artifacts.newest_release import fetch_newest_github_tag, is_version_c
 from sloth.model.record import Record
 from sloth.model.versions import RUNTIMES, Components, list_later_patches
 from sloth.runtime.components import choose_components
-from sloth.runtime.kept_version import get_spec_runtime_versions
+from sloth.runtime.kubernetes_version import get_spec_runtime_versions
+from sloth.runtime.latest_versions import builds_artifacts
 from sloth.runtime.mirror_versions import read_mirror_index, uses_mirror
-from sloth.runtime.versions import builds_artifacts
 from sloth.versions.data import version_data
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from sloth.errors import SlothError, UsageError, is_lack_of_access
-from sloth.files.presence import is_file
+from sloth.files.path_exists import is_file
 from sloth.hints import suggest_init_command
 from sloth.model.maintenance import RUN_FOLDER, get_local_node_name
 from sloth.model.options import Options
@@ -95,14 +95,14 @@ def load_files(
 
 @dataclass(frozen=True)
 class _RecordLookup:
-    """Implements `sloth.config.tolerated.Kept` by reading the cluster's record."""
+    """Implements `sloth.config.tolerated_findings.Kept` by reading the cluster's record."""
 
     options: Options
     spec_file: Path | str
     offline: bool
 
     def kept_minor(self, cluster: str, distribution: str) -> str:
-        from sloth.runtime.kept_version import find_current_minor
+        from sloth.runtime.kubernetes_version import find_current_minor
 
         return find_current_minor(self._read(cluster), self.spec_file, distribution)
 
@@ -120,7 +120,7 @@ class _RecordLookup:
         Raises SlothError if that is unknown, because a guess would change the main cluster or create a second one.
         """
         from sloth.runtime.lock_file import peek_lock
-        from sloth.runtime.spec_place import list_applied_files, list_relative_spec_paths
+        from sloth.runtime.spec_location import list_applied_files, list_relative_spec_paths
 
         if self.options.selects_main or (self.offline and _is_state_remote(self.options, cluster)):
             return self.options.selects_main
@@ -204,7 +204,7 @@ def make_default_spec() -> Loaded:
     import yaml
 
     from sloth.config.load import load_recorded_spec
-    from sloth.config.templates import render_starter_spec
+    from sloth.config.starter_specs import render_starter_spec
 
     return load_recorded_spec(yaml.safe_load(render_starter_spec("demo")))
 
@@ -232,7 +232,7 @@ def load_selected_spec(options: Options) -> Loaded:
 
 def find_spec_folder(options: Options, cluster: str) -> Path | None:
     """Return the folder in which the relative paths of a recorded spec start; None if its file is unknown."""
-    from sloth.runtime.spec_place import find_spec_location
+    from sloth.runtime.spec_location import find_spec_location
 
     if location := find_spec_location(data_root(options), cluster):
         return Path(location.files[0]).resolve().parent
@@ -249,7 +249,7 @@ def list_cluster_names(options: Options, *, deleted: bool = False) -> list[str]:
 
     Raises UsageError or StateError.
     """
-    from sloth.state.places import list_clusters_at
+    from sloth.state.backends import list_clusters_at
 
     root = data_root(options)
     names = list_clusters_at(options.state, root)
@@ -262,7 +262,7 @@ def list_cluster_names(options: Options, *, deleted: bool = False) -> list[str]:
 
 
 def _is_deleted(options: Options, cluster: str) -> bool:
-    from sloth.state.places import open_state_store
+    from sloth.state.backends import open_state_store
 
     with suppress(SlothError):  # one bucket that does not answer hides no cluster
         state = open_state_store(state_address(options, cluster), data_root(options), cluster)
@@ -276,7 +276,7 @@ def state_address(options: Options, cluster: str) -> str:
     `--state` wins. Then comes this computer's record or pointer, so that no edit of `spec.state` loses a cluster, and then
     that field. It also counts for the other clusters that are there, such as linked ones.
     """
-    from sloth.state.places import follow_pointers, open_state_store
+    from sloth.state.backends import follow_pointers, open_state_store
 
     if options.state:
         return options.state
@@ -299,7 +299,7 @@ def find_state_option(options: Options, cluster: str) -> str:
 def _find_local_address(options: Options, cluster: str) -> str | None:
     if not os.path.lexists(data_root(options) / "clusters" / cluster):  # spares `validate` the imports
         return None
-    from sloth.state.places import find_local_address
+    from sloth.state.backends import find_local_address
 
     try:
         return find_local_address(data_root(options), cluster)
@@ -321,6 +321,6 @@ def state_of(options: Options, name: str) -> StoredState:
 
 
 def _open_state(options: Options, name: str) -> StoredState:
-    from sloth.state.places import open_state_store
+    from sloth.state.backends import open_state_store
 
     return open_state_store(state_address(options, name), data_root(options), name)

@@ -14,13 +14,13 @@ import yaml
 
 from sloth.config.load import Loaded, load_recorded_spec
 from sloth.errors import ManyErrors, SlothError
-from sloth.files.presence import is_file
-from sloth.files.yaml_text import yaml_text
+from sloth.files.path_exists import is_file
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.lock_file import LOCK
 from sloth.runtime.spec import DEFAULT_SPEC, data_root, load_files
-from sloth.runtime.spec_place import find_spec_location, list_relative_spec_paths, portable_relative_path
+from sloth.runtime.spec_location import find_spec_location, list_relative_spec_paths, portable_relative_path
 from sloth.runtime.spec_references import list_references
 from sloth.runtime.spec_search import find_nearest_spec
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.config.secret_files import can_be_reference
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 
 _KINDS = ("env", "file", "command", "vault", "sops")
 

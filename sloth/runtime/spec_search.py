@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from sloth.errors import ConfigError
+from sloth.files.path_exists import is_file
 from sloth.files.paths import data_dir
-from sloth.files.presence import is_file
 from sloth.model.options import SPEC_NAMES, Options
 
 DEFAULT_SPEC = Path(SPEC_NAMES[0])
@@ -48,7 +48,7 @@ def is_cluster_selected(options: Options) -> bool:
 
 def find_remembered_spec(options: Options, cluster: str) -> tuple[Path, ...]:
     """Return the files that this computer last applied to the cluster, unless they are gone or now name another cluster."""
-    from sloth.runtime.spec_place import find_spec_location
+    from sloth.runtime.spec_location import find_spec_location
 
     location = find_spec_location(data_dir(options.state_dir), cluster)
     files = tuple(map(Path, location.files)) if location else ()
@@ -116,7 +116,7 @@ def _read_merged_document(files: Sequence[Path], env: str) -> tuple[dict[str, An
         return {}, ""
     from sloth.config.environments import merge_overlays
     from sloth.config.load import list_spec_files, read_spec_file
-    from sloth.config.reader import parse_spec_file
+    from sloth.config.yaml_reader import parse_spec_file
 
     mains: list[str] = []
 

@@ -12,17 +12,17 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.backup.record import get_keyring, with_merged_keys
+from sloth.backup.state_entries import get_keyring, with_merged_keys
 from sloth.errors import SlothError, StateError, UsageError
 from sloth.files.paths import cluster_dir, data_dir
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.confirmation import confirm
-from sloth.state.places import find_local_address, follow_pointers, is_same_store, open_move_source, open_state_store
+from sloth.state.backends import find_local_address, follow_pointers, is_same_store, open_move_source, open_state_store
 
 if TYPE_CHECKING:
-    from sloth.state.store import RecordStore
+    from sloth.state.record_store import RecordStore
 
 
 def reconcile_state_address(options: Options, spec: ClusterSpec) -> None:
@@ -113,7 +113,7 @@ def retire_local_state(options: Options, imported: Record) -> list[str]:
 
 
 def _move_state(options: Options, name: str, old: str, new: str) -> None:
-    from sloth.runtime.cloud_engine import read_pulumi_state, write_pulumi_state
+    from sloth.runtime.pulumi import read_pulumi_state, write_pulumi_state
 
     root = data_dir(options.state_dir)
     source, target = open_move_source(old, root, name), open_state_store(new, root, name)

@@ -7,9 +7,9 @@ from shlex import join
 from typing import Any, NamedTuple
 
 from sloth.model.cis import CisLayout
-from sloth.security.controls import API, CONTROLS, ETCD, KUBELET, MANAGER, PROXY, SCHEDULER, TRUE, Control, Files, Setting
+from sloth.security.cis_controls import API, CONTROLS, ETCD, KUBELET, MANAGER, PROXY, SCHEDULER, TRUE, Control, Files, Setting
 from sloth.security.finding import STATUSES, ControlResult, NotChecked, ScanFinding, ScanReport, Status, abbreviate_names
-from sloth.security.probe import File, NodeProbeResult
+from sloth.security.node_probe import File, NodeProbeResult
 
 # Flags whose values add up when they are repeated (pflag's StringSlice). Of any other, the last one counts.
 _ACCUMULATING_FLAGS = ("enable-admission-plugins", "disable-admission-plugins", "tls-cipher-suites")

@@ -11,7 +11,7 @@ from sloth.model.packet_filter import OWN_POLICIES
 from sloth.model.spec import AccessSpec
 from sloth.security.finding import NotChecked, ScanFinding, Severity, abbreviate_names
 from sloth.security.firewall import Firewall, Packet
-from sloth.security.probe import NodeProbeResult
+from sloth.security.node_probe import NodeProbeResult
 from sloth.security.source_ranges import IgnoredRanges, has_source_ranges
 
 Object = Mapping[str, Any]

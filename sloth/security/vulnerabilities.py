@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.security.components import Component, release_version, to_module_version
 from sloth.security.finding import ScanFinding, Severity, abbreviate_names, severity_rank
 

@@ -12,9 +12,9 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
 from sloth.errors import ConnectError
-from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.model.public_key import strip_key_comment
+from sloth.model.timeout_factor import stretched
 from sloth.ssh.errors import describe_destination
 from sloth.ssh.identities import Keyring, describe_ignored_options
 from sloth.ssh.keys import fingerprint, format_public_key

@@ -13,10 +13,10 @@ from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.model.limits import stretched
 from sloth.model.node import Login
+from sloth.model.timeout_factor import stretched
 from sloth.ssh.errors import connection_lost_error, is_sudo_refusal, timeout_error, too_much_output_error
-from sloth.ssh.frame import Frame, Outcome
+from sloth.ssh.script_framing import Frame, Outcome
 from sloth.ssh.sudo import can_sudo_prompt, handle_sudo_refusal, start_as_root, with_accepted_user
 
 if TYPE_CHECKING:

@@ -13,15 +13,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.errors import ConnectError
-from sloth.model.limits import stretched
 from sloth.model.node import Login
+from sloth.model.timeout_factor import stretched
 from sloth.ssh.auth import HostKeyVerifier, authenticate
 from sloth.ssh.errors import ConnectFailure, RelayDown, classify_failure, combine_route_errors, no_route_error
-from sloth.ssh.open_files import raise_open_file_limit
+from sloth.ssh.file_limit import raise_open_file_limit
 from sloth.ssh.proxy import ProxySocket
-from sloth.ssh.race import Beaten, Contender, Race
-from sloth.ssh.refusals import RefusedLogins
+from sloth.ssh.refused_logins import RefusedLogins
 from sloth.ssh.relays import RELAY_CONNECT_TIMEOUT, Relays
+from sloth.ssh.route_race import Beaten, Contender, Race
 
 if TYPE_CHECKING:
     from sloth.ssh.transport import SshConnection

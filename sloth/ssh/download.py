@@ -12,14 +12,14 @@ from shlex import quote
 from typing import TYPE_CHECKING
 
 from sloth.errors import StepError
-from sloth.files.durable import explain_write_errors
-from sloth.model.limits import stretched
+from sloth.files.atomic_write import explain_write_errors
 from sloth.model.node import Login
+from sloth.model.timeout_factor import stretched
 from sloth.ssh.channel import PLAIN_PATH, run_script
 from sloth.ssh.connect import Connector as Connector  # noqa: PLC0414
 from sloth.ssh.connect import ConnectTimeouts
 from sloth.ssh.errors import corrupted_data_error
-from sloth.ssh.frame import Frame
+from sloth.ssh.script_framing import Frame
 
 if TYPE_CHECKING:
     from sloth.ssh.transport import SshConnection

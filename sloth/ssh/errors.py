@@ -12,8 +12,8 @@ from shlex import quote
 from typing import Literal
 
 from sloth.errors import ConnectError, StepError
-from sloth.model.limits import with_larger_factor
 from sloth.model.node import Login
+from sloth.model.timeout_factor import with_larger_factor
 
 Kind = Literal["boot", "slow", "auth", "final"]
 # sudo-rs 0.2.8 signs with its own name, and the refusals by sudoers of the original sudo have no prefix.

@@ -9,8 +9,8 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, BinaryIO, NamedTuple, TextIO
 
-from sloth.model.limits import stretched
 from sloth.model.node import Login
+from sloth.model.timeout_factor import stretched
 from sloth.ssh.errors import connection_lost_error
 from sloth.ssh.sudo import can_sudo_prompt, start_as_root, with_accepted_user
 

@@ -11,10 +11,10 @@ from ipaddress import IPv4Address
 from typing import TYPE_CHECKING, Any
 
 from sloth.errors import ConnectError
-from sloth.model.limits import stretched
 from sloth.model.node import Login
+from sloth.model.timeout_factor import stretched
 from sloth.ssh.errors import RelayDown
-from sloth.ssh.refusals import REFUSAL_BACKOFF
+from sloth.ssh.refused_logins import REFUSAL_BACKOFF
 
 if TYPE_CHECKING:
     from sloth.ssh.transport import SshConnection

@@ -11,16 +11,16 @@ from dataclasses import replace
 from sloth.contracts.transport import step_observer
 from sloth.engine import shell
 from sloth.errors import SlothError
-from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.model.step import Ask, Feed, Result, Step, Upload, Wait
+from sloth.model.timeout_factor import stretched
 from sloth.ssh.channel import run_script
 from sloth.ssh.connect import Connector, ConnectTimeouts
 from sloth.ssh.errors import connection_lost_error, too_much_output_error
-from sloth.ssh.frame import Frame, Outcome
 from sloth.ssh.interactive import Streams, attach_streams
+from sloth.ssh.script_framing import Frame, Outcome
 from sloth.ssh.shared_logins import SharedLogins, get_shared_logins
-from sloth.ssh.silent import UnreachableNodes
+from sloth.ssh.unreachable import UnreachableNodes
 from sloth.ssh.upload import UploadMeter, is_upload_needed, render_receive_script, to_batch_step
 
 _GRACE = 90.0  # seconds of silence beyond the steps' own times: the node ends overdue steps, this ends a hung node

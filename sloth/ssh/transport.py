@@ -20,7 +20,7 @@ import paramiko
 from paramiko.common import cMSG_CHANNEL_REQUEST, cMSG_GLOBAL_REQUEST
 from paramiko.packet import Packetizer
 
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 _log = logging.getLogger(__name__)
 

@@ -15,10 +15,10 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from sloth.backup.certificate import compute_fingerprint, list_replaced_fingerprints
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import Keys, get_keyring, with_merged_keys
+from sloth.backup.location import BackupLocation
 from sloth.backup.seal import is_sealed, with_seal
-from sloth.files.prepared_types import prepare
+from sloth.backup.state_entries import Keys, get_keyring, with_merged_keys
+from sloth.files.msgspec_types import prepare
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.state import crypt

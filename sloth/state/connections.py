@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 def vault_in(root: Path) -> Vault:
     """Return the user's connection store in sloth's data directory `root`. The key is read on first use."""
-    from sloth.files.durable import replace_file
+    from sloth.files.atomic_write import replace_file
     from sloth.state.vault import Vault
 
     def close(plain: bytes, about: dict[str, Any]) -> bytes:

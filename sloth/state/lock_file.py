@@ -19,10 +19,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth.errors import StateError
-from sloth.files.durable import create_file, explain_read_errors, explain_write_errors, hold_flock, replace_file
+from sloth.files.atomic_write import create_file, explain_read_errors, explain_write_errors, hold_flock, replace_file
 from sloth.files.folders import folder_exists, get_file_age
-from sloth.files.presence import exists, is_dir
-from sloth.state.owner import EXPIRY, WAIT_HINT, Owner, make_current_owner, parse_owner
+from sloth.files.path_exists import exists, is_dir
+from sloth.state.lock_owner import EXPIRY, WAIT_HINT, Owner, make_current_owner, parse_owner
 
 HEARTBEAT = 5.0  # seconds
 WATCH = 3 * HEARTBEAT  # seconds for which a lock that seems dead is looked at before it is taken

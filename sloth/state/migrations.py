@@ -1,6 +1,6 @@
 """Converts the JSON of a state with an older schema to today's form, wherever a state is read.
 
-The conversion keeps the schema number. Only `sloth up` raises the number (`sloth.cluster.schema`), because `up` also replaces
+The conversion keeps the schema number. Only `sloth up` raises the number (`sloth.cluster.state_schema`), because `up` also replaces
 the sloth on the nodes. Until then, that older sloth must be able to read what other commands save. It may also save the old
 form again, so every migration accepts both forms.
 """
@@ -12,7 +12,7 @@ import json
 import re
 from typing import Any
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.record import FIRST_SCHEMA
 from sloth.model.secret import Secret
 from sloth.model.versions import format_minor_version

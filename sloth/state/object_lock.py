@@ -16,8 +16,8 @@ from dataclasses import replace
 
 from sloth.errors import StateError
 from sloth.object_store.store import Conflict, Found, ObjectStore
-from sloth.state import owner
-from sloth.state.owner import WAIT_HINT, Owner, make_current_owner, parse_owner
+from sloth.state import lock_owner
+from sloth.state.lock_owner import WAIT_HINT, Owner, make_current_owner, parse_owner
 
 HEARTBEAT = 10.0  # seconds
 _FREE = b"{}"
@@ -149,7 +149,7 @@ class ObjectLock:
     def _is_owner_alive(self, held: Owner, found: Found) -> bool:
         if seen := held.seen():
             return seen == "alive"
-        return self._store.clock(self._clock) - found.written <= owner.EXPIRY
+        return self._store.clock(self._clock) - found.written <= lock_owner.EXPIRY
 
     def _locked_error(self, words: str, age: float) -> StateError:
         return StateError(

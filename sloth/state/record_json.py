@@ -53,7 +53,7 @@ def parse_record(text: bytes) -> Record:
     """Parse a state of any release. Raises NewerRecord; ValueError, TypeError, KeyError or AttributeError for other input."""
     import msgspec  # not needed by commands that find no state
 
-    from sloth.files.prepared_types import prepare
+    from sloth.files.msgspec_types import prepare
 
     values = _restore_secrets(json.loads(text))
     require_known_schema(values["schema"])

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from sloth.contracts.state import StoredState
 from sloth.errors import UsageError
-from sloth.model import own_secrets
+from sloth.model import secret_variables
 from sloth.model.record import Record
 
 NEW_PHRASE_VARIABLE = "SLOTH_NEW_PASSPHRASE"
@@ -36,13 +36,13 @@ def reencrypt_record(make: Callable[[], StoredState], cluster: str) -> Record:
 
 def use_new_passphrase() -> AbstractContextManager[None]:
     """Return a context in which the new passphrase is the one in force. Raises UsageError if there is none."""
-    return own_secrets.override_variables(_KEY_VARIABLES, _read_new_passphrase_variable())
+    return secret_variables.override_variables(_KEY_VARIABLES, _read_new_passphrase_variable())
 
 
 def _read_new_passphrase_variable() -> dict[str, str]:
     given = {
         name: value
-        for name, value in own_secrets.get_environment_with_secrets().items()
+        for name, value in secret_variables.get_environment_with_secrets().items()
         if name in (NEW_PHRASE_VARIABLE, NEW_PHRASE_FILE_VARIABLE) and value
     }
     if len(given) != 1:

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 from sloth.errors import CredentialsError
-from sloth.model import own_secrets
+from sloth.model import secret_variables
 from sloth.state.crypt import Keys
 from sloth.state.passphrase import SOURCES, passphrase
 
@@ -40,7 +40,7 @@ def select_state_key(root: Path, cluster: str, *, shared: bool) -> Keys:
             where="$SLOTH_SECRETS_PROVIDER",
             hint="export SLOTH_SECRETS_PROVIDER=passphrase",
         )
-    if shared and not any(name in own_secrets.get_environment_with_secrets() for name in SOURCES):
+    if shared and not any(name in secret_variables.get_environment_with_secrets() for name in SOURCES):
         raise CredentialsError(
             "credentials/shared-passphrase",
             "shared state needs a passphrase that others can use too, not a key generated on this machine",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.model.missed import SSH_KEY, add_missed_change
+from sloth.model.missed_changes import SSH_KEY, add_missed_change
 from sloth.model.record import NodeRecord, Record
 
 

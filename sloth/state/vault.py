@@ -15,7 +15,7 @@ import msgspec
 
 from sloth.errors import StateError, UsageError
 from sloth.files.folders import folder_exists, private
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
 
@@ -31,7 +31,7 @@ Write = Callable[[Path, bytes], None]
 
 
 class Vault:
-    """A directory of encrypted connections. `write` creates the files; sloth passes `sloth.files.durable.replace_file`."""
+    """A directory of encrypted connections. `write` creates the files; sloth passes `sloth.files.atomic_write.replace_file`."""
 
     def __init__(self, folder: Path, seal: Seal, unseal: Unseal, write: Write) -> None:
         self._folder, self._seal, self._unseal, self._write = folder, seal, unseal, write

@@ -12,7 +12,7 @@ from rich.segment import Segment
 from rich.table import Table
 
 from sloth.model.options import Options
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.terminal.display import DISPLAY
 
 

@@ -12,11 +12,11 @@ from sloth.errors import CONSENT_CODES, ConfigError, ManyErrors, SlothError
 from sloth.hints import add_program_path
 from sloth.model.options import Options
 from sloth.model.redaction import redact
-from sloth.model.words import make_printable
-from sloth.terminal.alike import MANY
+from sloth.model.text_formatting import make_printable
 from sloth.terminal.console import make_stderr_console
+from sloth.terminal.group_similar import MANY
 from sloth.terminal.json_view import list_individual_errors
-from sloth.terminal.sentences import print_sentences
+from sloth.terminal.word_wrap import print_sentences
 
 _EVIDENCE = 20  # lines of a failure that stands alone
 _EVIDENCE_EACH = 4  # lines of each failure in a group

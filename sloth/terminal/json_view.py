@@ -9,8 +9,8 @@ from dataclasses import asdict, is_dataclass
 from typing import Any
 
 from sloth.errors import CONSENT_CODES, ConfigError, ManyErrors, SlothError, flat
+from sloth.model.guessable_secrets import has_guessable_secret
 from sloth.model.secret import mask
-from sloth.model.secret_guesses import has_guessable_secret
 
 API_VERSION = "sloth.dev/v1"
 _MSGSPEC_THRESHOLD = 500_000  # characters, from which loading msgspec pays

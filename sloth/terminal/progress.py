@@ -6,9 +6,9 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from sloth.model.event import TRANSFER, Activity, Event
-from sloth.model.words import format_short_list, pluralize, sort_node_names
-from sloth.terminal.alike import MANY, strip_names_and_numbers
-from sloth.terminal.uploads import Uploads, is_transfer, is_upload
+from sloth.model.text_formatting import format_short_list, pluralize, sort_node_names
+from sloth.terminal.group_similar import MANY, strip_names_and_numbers
+from sloth.terminal.upload_progress import Uploads, is_transfer, is_upload
 
 
 @dataclass

@@ -10,7 +10,7 @@ from rich.text import Text
 
 from sloth.hints import add_program_path
 from sloth.model.severity import Severity
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 COLOURS = {"healthy": "green", "warning": "yellow", "unknown": "yellow", "critical": "bold red"}
 

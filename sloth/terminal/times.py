@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from sloth.model.words import format_age
+from sloth.model.text_formatting import format_age
 
 FUTURE_TIME_WARNING = "the last one has a time in the future: a node's clock or this machine's is wrong"
 age = format_age

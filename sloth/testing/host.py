@@ -116,7 +116,7 @@ class FakeHost:
     def _do(self, step: Do) -> Result:
         if step.unless and self._shell("", step.unless).ok:
             return Result()
-        if step.is_placeholder:  # as the script of sloth.contracts.delivery ends
+        if step.is_placeholder:  # as the script of sloth.contracts.artifact_delivery ends
             return Result(exit=66, err=f"{step.title}: digest mismatch")
         return replace(self._shell(step.title, step.run), changed=True)
 

@@ -20,7 +20,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
-from sloth.testing.kube_serve import ParsedRequest, Reply, handle_request
+from sloth.testing.kube_request_handlers import ParsedRequest, Reply, handle_request
 from sloth.testing.kube_state import State
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from h2.events import ConnectionTerminated, DataReceived, Event, RequestReceived
 from h2.exceptions import H2Error
 from h2.settings import SettingCodes, Settings
 
-from sloth.testing.kube_serve import Reply
+from sloth.testing.kube_request_handlers import Reply
 
 Answering = Callable[[str, str, dict[str, str], bytes], tuple[Reply, int]]
 """Method, target, headers and body to an answer, and after how many bytes of its body the stream is cut (-1: never)."""

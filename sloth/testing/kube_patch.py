@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth.kube.json_patch import apply_json_patch
-from sloth.kube.shape import MergeSchema
+from sloth.kube.merge_schema import MergeSchema
 from sloth.kube.strategic_merge import PatchError, strategic_merge
 
 

@@ -9,10 +9,10 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
+from sloth.kube.merge_schema import MergeSchema, build_custom_merge_schema, get_builtin_merge_schema, list_builtin_resources
 from sloth.kube.resource import Resource
-from sloth.kube.shape import MergeSchema, build_custom_merge_schema, get_builtin_merge_schema, list_builtin_resources
-from sloth.testing import kube_owners, kube_patch
-from sloth.testing.kube_owners import Manager, Owners
+from sloth.testing import kube_managed_fields, kube_patch
+from sloth.testing.kube_managed_fields import Manager, Owners
 from sloth.testing.kube_patch import Refused
 
 Key = tuple[str, str, str, str]  # group, plural, namespace, name
@@ -120,10 +120,10 @@ class State:
         if isinstance(who, Manager):
             # A client may change the owners themselves; one that knows nothing of them changes nothing (fieldmanager.go there).
             given = meta.get("managedFields") or (before or {}).get("metadata", {}).get("managedFields") or []
-            owners = kube_owners.decode_managed_fields([] if given == [{}] else given)
-            kube_owners.record_update(owners, before, item, self.shape(resource), who, now=_now())
+            owners = kube_managed_fields.decode_managed_fields([] if given == [{}] else given)
+            kube_managed_fields.record_update(owners, before, item, self.shape(resource), who, now=_now())
             who = owners
-        meta["managedFields"] = kube_owners.encode_managed_fields(who)
+        meta["managedFields"] = kube_managed_fields.encode_managed_fields(who)
 
     def update(
         self,
@@ -172,8 +172,8 @@ class State:
             raise Refused(400, "BadRequest", f"Incorrect version specified in apply patch: {item.get('apiVersion')}")
         item = copy.deepcopy(item)
         item.setdefault("metadata", {}).setdefault("name", name)
-        owners = kube_owners.decode_managed_fields((live or {}).get("metadata", {}).get("managedFields") or [])
-        found = kube_owners.server_side_apply(
+        owners = kube_managed_fields.decode_managed_fields((live or {}).get("metadata", {}).get("managedFields") or [])
+        found = kube_managed_fields.server_side_apply(
             live, item, owners, self.shape(resource), Manager("Apply", manager), now=_now(), force=force
         )
         if live:

@@ -19,9 +19,9 @@ from contextlib import contextmanager, suppress
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from sloth.kube.streams.channels import Channels, Piece
+from sloth.kube.streams.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V5
 from sloth.kube.streams.handshake import compute_accept_key
-from sloth.kube.streams.remote import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V5
+from sloth.kube.streams.websocket_channels import Channels, Piece
 
 _BLOCK = 64 * 1024
 

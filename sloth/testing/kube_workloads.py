@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth.kube.resource import Resource
-from sloth.kube.workloads.listing import selects
+from sloth.kube.workloads.object_relations import selects
 from sloth.testing import kube_patch
 from sloth.testing.kube_patch import Refused
 from sloth.testing.kube_state import State

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.engine.rehearse import predict_result
+from sloth.engine.dry_run import predict_result
 from sloth.model.step import Do, Put, Result, Script, Step, Upload
 
 

@@ -9,7 +9,7 @@ from functools import cache, lru_cache
 from pathlib import Path
 
 from sloth.errors import ConfigError
-from sloth.files.durable import replace_file
+from sloth.files.atomic_write import replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir
 from sloth.model.versions import parse_version_numbers, sort_newest_first

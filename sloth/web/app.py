@@ -17,12 +17,12 @@ from starlette.exceptions import HTTPException
 
 from sloth import __version__
 from sloth.web import metrics
-from sloth.web.depends import enforce_request_limits
-from sloth.web.failures import Failure, register_error_handlers
-from sloth.web.guard import Guard
-from sloth.web.login.streams import StreamExpiryMiddleware
+from sloth.web.error_responses import Failure, register_error_handlers
+from sloth.web.login.stream_expiry import StreamExpiryMiddleware
 from sloth.web.openapi import Api
+from sloth.web.route_dependencies import enforce_request_limits
 from sloth.web.routes import PRIVATE, PUBLIC
+from sloth.web.security_middleware import Guard
 from sloth.web.server import Server
 
 STATIC = Path(__file__).parent / "static"

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from sloth.errors import SlothError
-from sloth.files.durable import create_file
+from sloth.files.atomic_write import create_file
 from sloth.fleet import ClusterManager
 from sloth.kube import Connection
 from sloth.model.options import Options

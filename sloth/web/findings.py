@@ -9,9 +9,9 @@ from typing import Any
 from pydantic import BaseModel, Field
 
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.reader import Ages
-from sloth.assistant.diagnosis.wording import describe_cause
-from sloth.assistant.names import find_builtin_resource
+from sloth.assistant.diagnosis.cluster_reader import Ages
+from sloth.assistant.diagnosis.report_format import describe_cause
+from sloth.assistant.object_lookup import find_builtin_resource
 from sloth.fleet.timeline import Reference
 
 _MOST_AFFECTED = 100

@@ -9,8 +9,8 @@ from fastapi import APIRouter, FastAPI
 from fastapi.openapi.utils import get_openapi
 from fastapi.routing import APIWebSocketRoute
 
-from sloth.web.depends import DEFAULT_LIMIT, MAX_LIMIT
 from sloth.web.feeds import FEEDS
+from sloth.web.route_dependencies import DEFAULT_LIMIT, MAX_LIMIT
 from sloth.web.routes import PRIVATE, PUBLIC
 
 _ABOUT = f"""This is the API behind `sloth ui`. Send a token as `Authorization: Bearer TOKEN`. Browsers use a cookie.

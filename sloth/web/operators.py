@@ -14,7 +14,7 @@ from pydantic import BaseModel, Field
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import Tone, summarize_state
+from sloth.kube.workloads.object_health import Tone, summarize_state
 from sloth.kube.workloads.view import Map, part, parts, text
 
 _WRITES = {"update", "patch", "*"}

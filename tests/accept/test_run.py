@@ -38,7 +38,7 @@ def quick(monkeypatch):
 def installed(monkeypatch):
     """Stand in for the downloads, on a machine that has no plugin."""
     names = []
-    monkeypatch.setattr("sloth.pulumi.tool.find_cli", lambda _cache: None)
+    monkeypatch.setattr("sloth.pulumi.cli_binary.find_cli", lambda _cache: None)
     monkeypatch.setattr("sloth.pulumi.plugins.is_plugin_available", lambda *_: False)
     monkeypatch.setattr("sloth.pulumi.install.install_plugin", lambda sdk, **_: names.append(sdk.plugin))
     return names

@@ -12,14 +12,14 @@ from email.utils import format_datetime
 from functools import cache
 from pathlib import Path
 
-from sloth.assistant.names import find_builtin_resource
+from sloth.assistant.object_lookup import find_builtin_resource
+from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.scope import Scope
-from sloth.fleet.sources import ClusterInfo
 from sloth.kube import AsyncClient
 from sloth.model.options import Options
 from sloth.testing import kube_logs
 from sloth.testing.kube import FakeKube
-from sloth.testing.kube_serve import Reply
+from sloth.testing.kube_request_handlers import Reply
 
 FILE = Path(__file__).with_name("recorded.json.gz")
 _KINDS = (

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.fleet import sources
+from sloth.fleet import cluster_sources
 from sloth.fleet.plans import commands
 from sloth.kube import Connection
 from sloth.model.secret import Secret
@@ -101,7 +101,7 @@ def connect(patch, server, folder, token):
     authority = Path(folder, "certs/apiserver.crt").read_bytes()
     real = Connection(server, ca=authority, token=Secret(token), tls_server_name="kubernetes.default.svc", name="demo")
     patch.setattr(api_access, "connection", lambda *_, **__: real)
-    patch.setattr(sources, "connect_to_record", lambda *_, **__: real)
+    patch.setattr(cluster_sources, "connect_to_record", lambda *_, **__: real)
     patch.setenv("REAL_API", json.dumps([server, str(folder), token]))
 
 

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.analytics.history import DAY, HOUR
-from sloth.assistant.insights import evidence, prices
-from sloth.assistant.insights.evidence import Evidence
-from sloth.assistant.insights.questions import Question, build_report
+from sloth.analytics.usage_history import DAY, HOUR
+from sloth.assistant.insights import cluster_data, prices
+from sloth.assistant.insights.cluster_data import Evidence
+from sloth.assistant.insights.report_requests import Question, build_report
 from sloth.fleet.scope import open_owner_scope
 from sloth.kube import Client
 from sloth.model.cloud import Catalogue, Size
@@ -42,7 +42,7 @@ def api(world, sloth, monkeypatch):
     assert sloth("up", "-y").exit_code == 0
     with FakeKube() as kube, Client(kube.connection) as client:
         monkeypatch.setattr(
-            "sloth.fleet.sources.connect_to_record", lambda options, **more: replace(kube.connection, name="demo")
+            "sloth.fleet.cluster_sources.connect_to_record", lambda options, **more: replace(kube.connection, name="demo")
         )
         template = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [container()]}}
         spec = {"replicas": 1, "selector": {"matchLabels": {"app": "web"}}, "template": template}
@@ -191,14 +191,16 @@ def test_an_idle_pool_can_lose_a_node(world, sloth, api):
 @pytest.mark.parametrize("size", ["big", "small"])
 def test_a_cheaper_type_is_put_into_the_spec_and_then_replaces_nodes(world, monkeypatch, size):
     rest(world, "work-1", "work-2")
-    recorded, cloud = evidence._load_record(Options(cluster="demo")), import_module("sloth.providers.hcloud").PLUGIN
+    recorded, cloud = cluster_data._load_record(Options(cluster="demo")), import_module("sloth.providers.hcloud").PLUGIN
     pools = tuple(replace(each, price="", options={"size": size}) for each in recorded.spec.pools)
     place = {"size": "big", "location": "fsn1"}  # Hetzner's SDK names no price
     record = recorded.record.with_placements("local", {"work-1": place, "work-2": place})
     sizes = [("big", 4, 8192, 8.0), ("small", 2, 4096, 4.5), ("tiny", 2, 1024, 3.0)]
     sizes = {name: Size(name=name, cpus=cpus, memory=memory, prices={"fsn1": price}) for name, cpus, memory, price in sizes}
     listed = Catalogue(locations=frozenset(), sizes=sizes, images={}, currency="EUR")
-    monkeypatch.setattr(evidence, "_load_record", lambda _: evidence.RecordedCluster(record, replace(recorded.spec, pools=pools)))
+    monkeypatch.setattr(
+        cluster_data, "_load_record", lambda _: cluster_data.RecordedCluster(record, replace(recorded.spec, pools=pools))
+    )
     for module in ("pools", "prices"):
         monkeypatch.setattr(f"sloth.assistant.insights.{module}.registry", SimpleNamespace(provider=lambda name: cloud))
     monkeypatch.setattr(type(cloud), "price_list", lambda *_: listed)
@@ -211,11 +213,11 @@ def test_a_cheaper_type_is_put_into_the_spec_and_then_replaces_nodes(world, monk
     ("hourly", "told"), [(0.1, "146.00 USD"), (None, "The prices of local were not read: cannot read the price list of aws")]
 )
 def test_cost_asks_a_cloud_that_charges_by_the_hour(sloth, monkeypatch, hourly, told):
-    recorded, cloud = evidence._load_record(Options(cluster="demo")), import_module("sloth.providers.aws").PLUGIN
+    recorded, cloud = cluster_data._load_record(Options(cluster="demo")), import_module("sloth.providers.aws").PLUGIN
     place = {"size": f"type-{hourly}", "location": "eu-central-1a"}
     record = recorded.record.with_placements("local", {"work-1": place, "work-2": place})
     spec = replace(recorded.spec, pools=tuple(replace(each, price="") for each in recorded.spec.pools))
-    monkeypatch.setattr(evidence, "_load_record", lambda _: evidence.RecordedCluster(record, spec))
+    monkeypatch.setattr(cluster_data, "_load_record", lambda _: cluster_data.RecordedCluster(record, spec))
     monkeypatch.setattr(prices, "registry", SimpleNamespace(provider=lambda name: cloud))
     answer = (
         {"x": {"code": "eu-central-1", "name": "F"}},

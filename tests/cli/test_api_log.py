@@ -131,7 +131,7 @@ def test_invalid_filter_is_refused(show, words):
 
 
 def test_own_log_has_the_same_filters(world, envelope):
-    from sloth.kube.audit.own_changes import describe_change, log_change
+    from sloth.kube.audit.non_api_changes import describe_change, log_change
 
     for by in ("jo@laptop", "joe@laptop"):
         with log_change(world.directory / "data/audit", describe_change("create", "connections", "prod", by)):

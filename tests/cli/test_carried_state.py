@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.backup.record import record_after_delete, with_keys, with_merged_keys, without_private_keys
-from sloth.cluster.takeover import newest_state, update_folder
+from sloth.backup.state_entries import record_after_delete, with_keys, with_merged_keys, without_private_keys
+from sloth.cluster.takeover import newest_state, update_imported_files
 from sloth.cluster.takeover.merge_spec import merge_spec, render_spec
 from sloth.config.load import load
 from sloth.errors import Interrupted
 from sloth.model.record import Record
 from sloth.model.run_history import MAX_RUNS, RunHistory
-from sloth.runtime.sync.catch_up import is_descendant
-from sloth.runtime.sync.packing import make_replica_header
+from sloth.runtime.state_sync.catch_up import is_descendant
+from sloth.runtime.state_sync.replica_format import make_replica_header
 from sloth.state import crypt
 from tests.search.volumes.shop import Shop
 from tests.unit.backup.material import keys
@@ -26,12 +26,12 @@ from tests.unit.commands import toy_state
 COVERS = (
     "sloth/cluster/takeover",
     "sloth/operations/backup/lost_cluster.py",
-    "sloth/runtime/sync/catch_up.py",
-    "sloth/runtime/sync/packing.py",
-    "sloth/runtime/sync/vetting.py",
+    "sloth/runtime/state_sync/catch_up.py",
+    "sloth/runtime/state_sync/replica_format.py",
+    "sloth/runtime/state_sync/replica_checks.py",
     "sloth/model/run_history.py",
     "sloth/operations/state/refresh.py",
-    "sloth/operations/state/first_key.py",
+    "sloth/operations/state/first_backup_key.py",
 )
 
 RESTORE = "backup restore --yes"
@@ -126,7 +126,7 @@ def test_edits_survive_a_restore_that_is_killed_before_each_write(shop, monkeypa
 
         monkeypatch.setattr(module, name, write)
 
-    kill_once(update_folder, "replace_file")
+    kill_once(update_imported_files, "replace_file")
     kill_once(newest_state, "write_import_note")
     assert [shop.run(RESTORE).exit_code for _ in range(4)] == [130] * 4
     assert shop.run(RESTORE, kill_when=lambda _: bool(shop.world.living())).exit_code == 130

@@ -11,13 +11,13 @@ from sloth.cli.main import app
 from tests.cli.conftest import SCHEMA
 
 COVERS = (
-    "sloth/cluster/summary.py",
+    "sloth/cluster/markdown_summary.py",
     "sloth/cluster/summary_file.py",
     "sloth/cluster/plan_command.py",
     "sloth/cluster/up_command.py",
     "sloth/cluster/plan_file.py",
     "sloth/runtime/run_command.py",
-    "sloth/runtime/prompts.py",
+    "sloth/runtime/terminal_user.py",
     "sloth/runtime/run_events.py",
 )
 

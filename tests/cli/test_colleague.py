@@ -7,26 +7,26 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.artifacts.lock import lock_digest, read_lock
+from sloth.artifacts.lock_file import lock_digest, read_lock
 from sloth.contracts import ssh_config
 from sloth.errors import ConnectError, StateError
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
-from sloth.node_setup.inventory import format_owner_line
-from sloth.phases import host_setup, host_use
+from sloth.node_setup.host_inventory import format_owner_line
+from sloth.phases import host_ownership, host_setup
 from sloth.registry import provider
-from sloth.runtime.prompts import TerminalUser
+from sloth.runtime.terminal_user import TerminalUser
 from sloth.ssh.keys import generate_key_pair
 from tests.cli.test_two_computers import Computer, describe
 
 COVERS = (
-    "sloth/runtime/sync",
-    "sloth/runtime/sync/first_fetch.py",
-    "sloth/runtime/sync/own_key.py",
-    "sloth/runtime/sync/server_pins.py",
-    "sloth/runtime/missing_record.py",
+    "sloth/runtime/state_sync",
+    "sloth/runtime/state_sync/first_fetch.py",
+    "sloth/runtime/state_sync/user_key_marker.py",
+    "sloth/runtime/state_sync/control_plane_pins.py",
+    "sloth/runtime/fetch_state.py",
     "sloth/runtime/newest_record.py",
-    "sloth/phases/host_use.py",
+    "sloth/phases/host_ownership.py",
     "sloth/cluster/down_action.py",
 )
 
@@ -104,7 +104,7 @@ def on_hosts(new_team, world, monkeypatch):
             marks[node.name] = format_owner_line(node, cluster)
         return "" if marks[node.name] == format_owner_line(node, cluster) else "another cluster"
 
-    monkeypatch.setattr(host_use, "describe_other_owner", other_owner)
+    monkeypatch.setattr(host_ownership, "describe_other_owner", other_owner)
 
     def write(name="a", more="", cluster="demo", **fields):
         host = {"name": name, "address": addresses[f"cp-{name}"], "user": "root", "hostKey": keys[f"cp-{name}"], **fields}

@@ -7,7 +7,7 @@ import pytest
 
 from tests.cli.test_shared_flags import COMMANDS
 
-COVERS = ("sloth/runtime/destructive.py", "sloth/model/commands.py", "sloth/model/dry_run.py", "sloth/cli/main.py")
+COVERS = ("sloth/runtime/destructive_commands.py", "sloth/model/commands.py", "sloth/model/dry_run.py", "sloth/cli/main.py")
 
 
 def split(text):

@@ -12,8 +12,8 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.lookup import load_subcommand_modules
 from sloth.cli.kube.parser import Parser
+from sloth.cli.kube.subcommand_lookup import load_subcommand_modules
 from sloth.cli.main import app
 from sloth.errors import UsageError
 from sloth.model.options import Outcome

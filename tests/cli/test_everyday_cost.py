@@ -14,7 +14,7 @@ from sloth.operations.audit.filters import AuditFilter
 from tools.bench.everyday import open_home, write_deploys
 
 COVERS = (
-    "sloth/cli/app", "sloth/cli/top_commands.py", "sloth/web/serve.py", "sloth/kube/audit/reading.py", "tools/bench/everyday.py",
+    "sloth/cli/app", "sloth/cli/top_level_commands.py", "sloth/web/startup.py", "sloth/kube/audit/reading.py", "tools/bench/everyday.py",
 )  # fmt: skip
 
 ENGINE = ("sloth.phases", "sloth.runtime.context", "sloth.engine.runner", "paramiko", "rich", "cryptography")
@@ -44,7 +44,7 @@ def pipeline():
 )
 def test_credential_loads_neither_the_engine_nor_other_commands(pipeline, line, budget):
     modules = list_modules("from sloth.cli.entry import run\nrun()", *line.split(), **pipeline)
-    assert [name for name in modules if name.startswith((*ENGINE, "sloth.config", "sloth.cli.top_commands"))] == []
+    assert [name for name in modules if name.startswith((*ENGINE, "sloth.config", "sloth.cli.top_level_commands"))] == []
     assert count_own(modules) <= budget
 
 

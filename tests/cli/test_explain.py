@@ -6,9 +6,9 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.config.reference import render_spec_reference
+from sloth.config.reference_page import render_spec_reference
 
-COVERS = ("sloth/cli/explain.py", "sloth/cli/help.py", "sloth/config/describe.py", "sloth/config/reference.py")
+COVERS = ("sloth/cli/explain.py", "sloth/cli/help.py", "sloth/config/describe_field.py", "sloth/config/reference_page.py")
 
 
 def explain(*words):

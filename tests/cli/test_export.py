@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from sloth.model.node import Login
-from sloth.operations.export import formats, ssh_folder
+from sloth.operations.export import formats, ssh_files
 from tests import tools
 
-COVERS = ("sloth/operations/export", "sloth/state/differences.py")
+COVERS = ("sloth/operations/export", "sloth/state/record_diff.py")
 
 
 def read(*words, **settings):
@@ -122,7 +122,7 @@ def test_ssh_reads_the_way_through_a_bastion(tmp_path, address):
     login = Login(node="cp-1", address="2001:db8::2", port=22, user="root", host_keys=(), bastion=bastion)
     node = SimpleNamespace(name="cp-1", role="control-plane", mesh_address="10.90.0.1", lease=SimpleNamespace(pool="cp"))
     cluster = formats.Cluster("rack", ((node, login),))
-    ssh = ssh_folder.write_ssh_files(tmp_path / 'a "b" 100%', cluster)
+    ssh = ssh_files.write_ssh_files(tmp_path / 'a "b" 100%', cluster)
 
     def settings(*words):
         return dict(line.split(" ", 1) for line in read("ssh", "-G", *words).splitlines())

@@ -10,20 +10,20 @@ from typer._click.exceptions import UsageError
 from typer.main import get_command
 from typer.testing import CliRunner
 
-from sloth.cli import habits
+from sloth.cli import other_tool_aliases
 from sloth.cli.command_line import split_command_line
 from sloth.cli.main import app
-from sloth.cli.mistakes import explain_usage_error
-from sloth.config.describe import describe_field
+from sloth.cli.usage_errors import explain_usage_error
+from sloth.config.describe_field import describe_field
 from sloth.runtime.help_text import format_command_help
 from tools.release.manual import list_commands
 
 COVERS = (
-    "sloth/cli/habits.py",
+    "sloth/cli/other_tool_aliases.py",
     "sloth/cli/command_line.py",
-    "sloth/cli/mistakes.py",
+    "sloth/cli/usage_errors.py",
     "sloth/cli/help.py",
-    "sloth/cli/root.py",
+    "sloth/cli/root_command.py",
     "sloth/cli/main.py",
     "sloth/cli/lazy_groups.py",
     "sloth/cli/list_clusters.py",
@@ -175,9 +175,9 @@ def test_dry_run_of_a_hint_stays_an_option():
 
 
 def test_habits_lead_to_commands_and_fields():
-    for ours in set(habits.COMMANDS.values()):
+    for ours in set(other_tool_aliases.COMMANDS.values()):
         assert ours.startswith("--") or not split_command_line(ROOT, ours.split()).is_group
-    assert all(describe_field(path)["description"] for path in set(habits.FIELDS.values()))
+    assert all(describe_field(path)["description"] for path in set(other_tool_aliases.FIELDS.values()))
 
 
 def test_content_tells_spec_from_plan(world, sloth, envelope):

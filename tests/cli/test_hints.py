@@ -15,8 +15,8 @@ from sloth import errors
 from sloth.assistant.english.tasks import read_tasks
 from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.help import overview
-from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
+from sloth.cli.kube.subcommand_lookup import find
 from sloth.cli.main import app
 from sloth.health.applications.verdict import Verdict
 from sloth.hints import add_cluster_option, add_selection_options, build_resume_command, wrap_in_ssh

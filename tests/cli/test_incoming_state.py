@@ -10,33 +10,33 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.backup.record import with_keys
+from sloth.backup.state_entries import with_keys
 from sloth.backup.volumes import KeptVolume, list_kept_volumes, with_kept_volume
-from sloth.config.assemble import assemble_schema, resolve_ref
 from sloth.config.load import load
+from sloth.config.schema_assembly import assemble_schema, resolve_ref
 from sloth.errors import StateError
-from sloth.model.goal import PendingChange
 from sloth.model.options import Options
+from sloth.model.pending_change import PendingChange
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AutoscaleSpec
 from sloth.model.volume import VolumeCopy
-from sloth.node_setup.custom.values import collect_host_values
+from sloth.node_setup.custom.referenced_values import collect_host_values
 from sloth.runtime.spec_references import list_references
-from sloth.runtime.sync.packing import collect_applied_files, make_replica_header, pack_replica, unpack_replica
-from sloth.runtime.sync.private_parts import restore_local_data
-from sloth.runtime.sync.spec_effects import FIELDS, list_spec_effects
-from sloth.runtime.sync.vetting import list_new_effects
+from sloth.runtime.state_sync.local_only_data import restore_local_data
+from sloth.runtime.state_sync.replica_checks import list_new_effects
+from sloth.runtime.state_sync.replica_format import collect_applied_files, make_replica_header, pack_replica, unpack_replica
+from sloth.runtime.state_sync.spec_effects import FIELDS, list_spec_effects
 from sloth.state.export_file import Export, dump_export
 from tests.cli.test_two_computers import team  # noqa: F401
 from tests.unit.backup.material import keys
 
 COVERS = (
-    "sloth/runtime/sync/vetting.py",
-    "sloth/runtime/sync/private_parts.py",
-    "sloth/runtime/sync/spec_effects.py",
-    "sloth/runtime/sync/stack_contents.py",
-    "sloth/runtime/sync/packing.py",
+    "sloth/runtime/state_sync/replica_checks.py",
+    "sloth/runtime/state_sync/local_only_data.py",
+    "sloth/runtime/state_sync/spec_effects.py",
+    "sloth/runtime/state_sync/pulumi_checkpoint.py",
+    "sloth/runtime/state_sync/replica_format.py",
     "sloth/runtime/spec_references.py",
 )
 

@@ -3,10 +3,10 @@
 import pytest
 
 from sloth.config.load import load
-from sloth.config.templates import list_spec_templates, render_starter_spec
+from sloth.config.starter_specs import list_spec_templates, render_starter_spec
 from sloth.errors import UsageError
 
-COVERS = ("sloth/cli/init.py", "sloth/config/templates.py", "templates/specs")
+COVERS = ("sloth/cli/init.py", "sloth/config/starter_specs.py", "templates/specs")
 
 
 @pytest.mark.parametrize("template", list_spec_templates())
@@ -30,7 +30,7 @@ def test_what_lies_beside_the_templates_is_none(tmp_path, monkeypatch):
     (tmp_path / "specs").mkdir()
     (tmp_path / "specs/edge.yaml").write_text("# One small machine. More.\nname: x\n")
     (tmp_path / "specs/sloth.lock").write_text("written by `sloth up`")
-    monkeypatch.setattr("sloth.config.templates.files", lambda package: tmp_path)
+    monkeypatch.setattr("sloth.config.starter_specs.files", lambda package: tmp_path)
     assert list_spec_templates() == {"edge": "One small machine"}
 
 

@@ -13,11 +13,11 @@ from sloth import registry
 from sloth.cli.main import app
 from sloth.clouds.node_identity import find_cloud
 from sloth.config.load import load
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError
-from sloth.runtime.references import require_cloud_addon_secrets
+from sloth.runtime.required_secrets import require_cloud_addon_secrets
 
-COVERS = ("sloth/cli/init_file.py", "sloth/cli/init.py", "sloth/config/first_addons.py", "sloth/runtime/references.py")
+COVERS = ("sloth/cli/init_file.py", "sloth/cli/init.py", "sloth/config/starter_addons.py", "sloth/runtime/required_secrets.py")
 
 CLOUDS = [name for name in registry.names("providers") if find_cloud(name)]
 WITH_ADDONS = ["aws", "azure", "digitalocean", "gcp", "hcloud"]

@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.config.load import load
-from sloth.config.templates import list_spec_templates, render_starter_spec
+from sloth.config.starter_specs import list_spec_templates, render_starter_spec
 
 COVERS = ("sloth/cli/init_questions.py", "sloth/runtime/price_list.py")
 

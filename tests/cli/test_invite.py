@@ -11,18 +11,18 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.catalogue.ingress import build_ingress_facts
-from sloth.cluster.commands import UP
+from sloth.addon_manager.ingress import build_ingress_facts
+from sloth.cluster.command_requirements import UP
 from sloth.cluster.down_action import DOWN
 from sloth.config.load import load_recorded_spec
-from sloth.engine.rehearse import DryRunTransport
+from sloth.engine.dry_run import DryRunTransport
 from sloth.errors import ConfigError, UsageError
-from sloth.mesh.invitations.entry import FOLDER
+from sloth.mesh.invitations.entry_node import FOLDER
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.packet_filter import BYPASS_TEST
 from sloth.model.spec import AddonSpec, ClientSpec
 from sloth.operations.recover.flow import up_phases_for_repair
-from sloth.phases.immutable_fields import refuse_bypassed_filter, refuse_widened_reach
+from sloth.phases.kubernetes.immutable_fields import refuse_bypassed_filter, refuse_widened_reach
 from sloth.runtime.context import run_context
 from sloth.testing.contract import sample_cluster
 
@@ -33,8 +33,8 @@ COVERS = (
     "sloth/phases/invitations.py",
     "sloth/mesh/invitations",
     "sloth/model/invitation.py",
-    "sloth/cluster/replace.py",
-    "sloth/phases/immutable_fields.py",
+    "sloth/cluster/replace_guard.py",
+    "sloth/phases/kubernetes/immutable_fields.py",
 )
 
 HOSTS = "    - {name: home, role: worker, provider: ssh, hosts: [{name: pi}]}\n"

@@ -9,8 +9,8 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.lookup import find, load_subcommand_modules
 from sloth.cli.kube.parser import Parser
+from sloth.cli.kube.subcommand_lookup import find, load_subcommand_modules
 from sloth.cli.main import app
 from sloth.errors import UsageError
 
@@ -18,7 +18,7 @@ COVERS = (
     "sloth/cli/kube/command.py",
     "sloth/cli/kube/parser.py",
     "sloth/cli/kube/arguments.py",
-    "sloth/cli/kube/lookup.py",
+    "sloth/cli/kube/subcommand_lookup.py",
     "sloth/cli/kube/help.py",
     "sloth/cli/kube/typer_command.py",
 )

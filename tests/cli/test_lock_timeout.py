@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.state.owner import make_current_owner
+from sloth.state.lock_owner import make_current_owner
 from tests.unit.commands import toy_state
 
 COVERS = ("sloth/runtime/lock_retry.py", "sloth/model/lock_wait.py")

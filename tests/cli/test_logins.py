@@ -12,7 +12,7 @@ from sloth.model.secret import Reference, Secret
 from sloth.model.spec import OidcSpec
 from sloth.operations.logins import actions, oidc
 
-COVERS = ("sloth/operations/logins", "sloth/cli/kubeconfig.py", "sloth/cli/token.py")
+COVERS = ("sloth/operations/logins", "sloth/cli/kubeconfig.py", "sloth/cli/kubeconfig_token.py")
 
 REFUSED = {
     "kubeconfig/name": [

@@ -5,7 +5,7 @@ import pytest
 from sloth.errors import ConnectError
 from tests.cli.entries.test_nodes import ill
 
-COVERS = ("sloth/operations/mesh", "sloth/health/mesh.py", "sloth/phases/mesh_check.py")
+COVERS = ("sloth/operations/mesh", "sloth/health/mesh.py", "sloth/phases/mesh/check.py")
 
 CHECK = r"test -x \S+ && PATIENCE=\$\(\(.*\)\) \S+/sloth-mesh check.*"
 STATE = (

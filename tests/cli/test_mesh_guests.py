@@ -7,22 +7,22 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.config.templates import list_spec_templates
+from sloth.config.starter_specs import list_spec_templates
 from sloth.mesh.links_export import parse_export
 from sloth.model.phase import Say
 from sloth.model.spec import ClientSpec
-from sloth.phases.links import SetUpLinksAndClients
+from sloth.phases.cluster_links import SetUpLinksAndClients
 from sloth.testing.contract import sample_cluster
 
 COVERS = (
     "sloth/operations/mesh",
     "sloth/mesh/clients.py",
     "sloth/mesh/links_export.py",
-    "sloth/phases/links.py",
-    "sloth/phases/link_check.py",
+    "sloth/phases/cluster_links.py",
+    "sloth/phases/mesh/link_check.py",
     "sloth/runtime/linked_clusters.py",
     "sloth/cluster/down_action.py",
-    "sloth/operations/certificates/mesh_guests.py",
+    "sloth/operations/certificates/locked_out_peers.py",
 )
 
 

@@ -6,10 +6,10 @@ import re
 import pytest
 import yaml
 
-from sloth.config import renamed
+from sloth.config import renamed_fields
 from sloth.config.load import load_recorded_spec
 
-COVERS = ("sloth/config/migrate.py", "sloth/config/renamed.py", "sloth/cli/config.py", "sloth/model/deprecation.py")
+COVERS = ("sloth/config/migrate.py", "sloth/config/renamed_fields.py", "sloth/cli/config.py", "sloth/model/deprecation.py")
 
 OLD = """# Zoë's cluster: replicas stay in comments
 ---
@@ -28,15 +28,17 @@ NEW = NEW.replace('"replicas"', '"count"').replace("replicas: 2", "count: 2")
 
 @pytest.fixture(autouse=True)
 def spec(world, monkeypatch):
-    monkeypatch.setattr(renamed, "RENAMES", (renamed.Rename(parent="spec.pools", old="replicas", new="count", since="0.8"),))
-    monkeypatch.setattr(renamed, "__version__", "0.8.0")
+    monkeypatch.setattr(
+        renamed_fields, "RENAMES", (renamed_fields.Rename(parent="spec.pools", old="replicas", new="count", since="0.8"),)
+    )
+    monkeypatch.setattr(renamed_fields, "__version__", "0.8.0")
     world.spec.write_text(OLD)
     return world.spec
 
 
 @pytest.mark.parametrize("version", ["0.8.0", "0.9.7"])
 def test_an_old_name_works_and_warns_for_two_minors(sloth, monkeypatch, version):
-    monkeypatch.setattr(renamed, "__version__", version)
+    monkeypatch.setattr(renamed_fields, "__version__", version)
     warning = "sloth.yaml:9:7: `replicas` is deprecated since sloth 0.8 and will be removed in 0.10: use `count`"
     done = sloth("plan")
     assert "+ work-1, work-2" in done.stdout and done.stderr.count(warning) == 1
@@ -45,7 +47,7 @@ def test_an_old_name_works_and_warns_for_two_minors(sloth, monkeypatch, version)
 
 
 def test_then_it_is_refused_but_migration_and_records_still_work(envelope, monkeypatch):
-    monkeypatch.setattr(renamed, "__version__", "0.10.0")
+    monkeypatch.setattr(renamed_fields, "__version__", "0.10.0")
     code, document = envelope("validate")
     assert (code, [error["code"] for error in document["errors"]]) == (10, ["config/renamed"] * 2)
     assert envelope(*document["errors"][0]["hint"].split()[1:])[0] == envelope("validate")[0] == 0
@@ -63,9 +65,10 @@ def test_migration_keeps_every_other_byte(sloth, spec, encoding, ending):
 
 def test_a_field_below_an_anchor_is_renamed_once(sloth, spec, monkeypatch):
     renames = [
-        renamed.Rename(parent="spec.pools.kubelet", old=old, new=new, since="0.8") for old, new in (("a", "b"), ("b", "maxPods"))
+        renamed_fields.Rename(parent="spec.pools.kubelet", old=old, new=new, since="0.8")
+        for old, new in (("a", "b"), ("b", "maxPods"))
     ]
-    monkeypatch.setattr(renamed, "RENAMES", tuple(renames))
+    monkeypatch.setattr(renamed_fields, "RENAMES", tuple(renames))
     text = NEW.replace('"count": 1', "kubelet: &shared {a: 50}") + "      kubelet: *shared\n"
     spec.write_text(text)
     sloth("config", "migrate")
@@ -105,7 +108,9 @@ def test_a_file_that_cannot_be_migrated_stays(envelope, spec, text, code):
 
 
 def test_a_removed_field_is_refused_until_migration_deletes_it_and_stored_specs_still_open(envelope, spec, monkeypatch):
-    monkeypatch.setattr(renamed, "RENAMES", (renamed.Rename(parent="spec.pools", old="turbo", new="", since="0.8"),))
+    monkeypatch.setattr(
+        renamed_fields, "RENAMES", (renamed_fields.Rename(parent="spec.pools", old="turbo", new="", since="0.8"),)
+    )
     text = NEW.replace("      role: 'worker'", "      turbo: true\n      role: 'worker'").replace("cp,", "cp, turbo: false,")
     spec.write_text(text)
     code, document = envelope("validate")
@@ -116,7 +121,7 @@ def test_a_removed_field_is_refused_until_migration_deletes_it_and_stored_specs_
 
 
 def test_migration_does_not_turn_a_section_of_an_overlay_into_a_null(envelope, spec, monkeypatch):
-    monkeypatch.setattr(renamed, "RENAMES", (renamed.Rename(parent="spec.mesh", old="turbo", new="", since="0.8"),))
+    monkeypatch.setattr(renamed_fields, "RENAMES", (renamed_fields.Rename(parent="spec.mesh", old="turbo", new="", since="0.8"),))
     spec.write_text(NEW)
     overlay, text = spec.parent / "over.yaml", "spec:\n  mesh:\n    turbo: true\n"
     overlay.write_text(text)

@@ -24,12 +24,12 @@ COVERS = (
     "sloth/operations/nodes/phase_cordon.py",
     "sloth/cluster/change",
     "sloth/cluster/change/review.py",
-    "sloth/cluster/replace.py",
+    "sloth/cluster/replace_guard.py",
     "sloth/cluster/spec_file.py",
     "sloth/phases/run_command.py",
-    "sloth/phases/leave_check.py",
-    "sloth/phases/reboot.py",
-    "sloth/runtime/second_spec.py",
+    "sloth/phases/nodes/leave_check.py",
+    "sloth/phases/nodes/reboot.py",
+    "sloth/runtime/spec_conflicts.py",
 )
 
 DRAIN = ("nodes", "drain", "work-1")
@@ -254,7 +254,7 @@ def test_a_command_is_in_no_journal_and_no_log(up, sloth):
 @pytest.mark.parametrize("words", [("add", "work"), ("remove", "work-1", "--yes"), DRAIN[1:], ("exec", "hostname")], ids=" ".join)
 def test_one_at_a_time(up, envelope, monkeypatch, words):
     """The cluster's lock holds these verbs like the others, and what is refused has changed nothing."""
-    from sloth.state.in_files import StateFile
+    from sloth.state.file_store import StateFile
 
     def taken(_state, _verb):
         raise StateError("state/locked", "somebody else is at work", hint="wait")

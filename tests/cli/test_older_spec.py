@@ -13,7 +13,7 @@ import yaml
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.cluster.summary import escape_markdown
+from sloth.cluster.markdown_summary import escape_markdown
 from sloth.config.load import load
 from sloth.errors import CredentialsError
 from sloth.fleet.remedies import repair_nodes
@@ -22,8 +22,13 @@ from sloth.model.options import Options
 from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.operations.backup import action_prune
-from sloth.runtime.prompts import TerminalUser
-from sloth.runtime.sync.older_spec import (
+from sloth.runtime.state_sync.replaced_secrets import (
+    list_replaced_secrets,
+    refuse_older_revision,
+    refuse_replaced_secrets,
+    with_secret_digests,
+)
+from sloth.runtime.state_sync.spec_edits import (
     advise_saved_plan,
     describe_undone_edits,
     find_undone_edits,
@@ -31,21 +36,16 @@ from sloth.runtime.sync.older_spec import (
     make_addon_scope,
     with_applied_edits,
 )
-from sloth.runtime.sync.replaced_secrets import (
-    list_replaced_secrets,
-    refuse_older_revision,
-    refuse_replaced_secrets,
-    with_secret_digests,
-)
-from sloth.state.owner import whoami
+from sloth.runtime.terminal_user import TerminalUser
+from sloth.state.lock_owner import whoami
 from sloth.state.record_json import dump_record, parse_record
 from tests.cli.test_two_computers import describe, team  # noqa: F401
 
 COVERS = (
-    "sloth/runtime/sync/older_spec.py",
-    "sloth/runtime/sync/spec_digests.py",
-    "sloth/runtime/sync/edit_origin.py",
-    "sloth/runtime/sync/replaced_secrets.py",
+    "sloth/runtime/state_sync/spec_edits.py",
+    "sloth/runtime/state_sync/spec_digests.py",
+    "sloth/runtime/state_sync/edit_origin.py",
+    "sloth/runtime/state_sync/replaced_secrets.py",
     "sloth/git/history.py",
     "sloth/model/spec_edits.py",
     "sloth/operations/backup/action_prune.py",

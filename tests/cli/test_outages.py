@@ -8,10 +8,10 @@ from tests.unit.commands import toy_api
 COVERS = (
     "sloth/runtime/outages.py",
     "sloth/cluster/outages.py",
-    "sloth/phases/outages.py",
+    "sloth/phases/nodes/outages.py",
     "sloth/model/outage.py",
     "sloth/cluster/change/review.py",
-    "sloth/cluster/change/question.py",
+    "sloth/cluster/change/confirm.py",
 )
 
 DOWN = "StatefulSet shop/db is down until its pods start on another node"

@@ -9,8 +9,8 @@ import json
 import pytest
 from typer.testing import CliRunner
 
-from sloth.artifacts.fetch import Http
-from sloth.catalogue.folder import catalogue
+from sloth.addon_manager.definition import catalogue
+from sloth.artifacts.http_download import Http
 from sloth.cli.main import app
 from sloth.operations.outdated.pins import list_pins
 from sloth.operations.outdated.releases import find_newer_versions

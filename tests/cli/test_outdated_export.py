@@ -26,12 +26,12 @@ from tests.unit.commands.toy_state import forget_copies
 
 COVERS = (
     "sloth/cluster/refresh",
-    "sloth/cluster/imported.py",
+    "sloth/cluster/imported_state.py",
     "sloth/operations/state/refresh.py",
-    "sloth/phases/unknown_keys.py",
-    "sloth/phases/unfinished.py",
+    "sloth/phases/unknown_encryption_keys.py",
+    "sloth/phases/unfinished_operations.py",
     "sloth/operations/backup/lost_cluster.py",
-    "sloth/state/import_note.py",
+    "sloth/state/imported_files.py",
 )
 
 kubeadm = import_module("..encryption", type(registry.distribution("kubeadm")).__module__)

@@ -9,11 +9,11 @@ from sloth.cli.kube.command import run as run_kube
 from sloth.errors import StateError
 from sloth.model.event import Event
 from sloth.model.options import Options
-from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.spec import load
-from sloth.state.store import RecordStore
+from sloth.runtime.terminal_user import TerminalUser
+from sloth.state.record_store import RecordStore
 
-COVERS = ("sloth/runtime/overlays.py", "sloth/runtime/spec_place.py", "sloth/config/environments.py")
+COVERS = ("sloth/runtime/overlays.py", "sloth/runtime/spec_location.py", "sloth/config/environments.py")
 
 MORE = "spec: {pools: [{name: work, count: 3}]}\n"
 

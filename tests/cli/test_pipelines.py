@@ -147,7 +147,7 @@ def test_job_without_credentials_passes_only_for_a_fork(world, forge, run, monke
 def test_plan_that_loses_a_volume_is_applied_only_on_request(world, sloth, forge, run, monkeypatch):
     assert sloth("up").exit_code == 0
     volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=("work-2",))
-    monkeypatch.setattr("sloth.phases.volume_guard.list_volumes", lambda *_, **__: [volume])
+    monkeypatch.setattr("sloth.phases.volumes.guard.list_volumes", lambda *_, **__: [volume])
     world.write(workers=1)
     forge.commit()
     assert (run("plan"), "The merge applies nothing" in forge.comments[-1]["body"]) == (1, True)
@@ -181,7 +181,7 @@ def test_job_fails_if_the_merge_cannot_apply_its_plan(world, sloth, forge, run):
 def test_job_fails_if_a_pod_without_a_controller_stops_up(world, sloth, forge, run, monkeypatch):
     assert sloth("up").exit_code == 0
     pod = Downtime(kind="Pod", namespace="shop", name="debug", nodes=("work-2",), fate="stays-down")
-    monkeypatch.setattr("sloth.cluster.rehearsal.find_plan_outages", lambda *_: Outages(workloads=(pod,)))
+    monkeypatch.setattr("sloth.cluster.dry_run.find_plan_outages", lambda *_: Outages(workloads=(pod,)))
     world.write(workers=1)
     forge.commit()
     assert (run("plan"), "The merge applies nothing" in forge.comments[-1]["body"]) == (1, True)

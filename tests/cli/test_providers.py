@@ -105,7 +105,7 @@ def test_credentials_are_the_variables_of_the_plugin_and_the_fields_that_give_th
 def test_live_tells_what_the_cloud_offers(monkeypatch):
     asked = []
     monkeypatch.setattr(
-        "sloth.runtime.cloud_engine.query_catalogue",
+        "sloth.runtime.pulumi.query_catalogue",
         lambda cloud, spec: asked.append((cloud.name, spec.name)) or catalogue(quotas=QUOTAS),
     )
     outcome = show_provider("hcloud", Options())
@@ -126,7 +126,7 @@ def test_live_asks_with_the_credentials_of_a_given_spec(monkeypatch, tmp_path):
         asked.append(cloud.choices(spec, spec.pools[0], "size"))
         return catalogue()
 
-    monkeypatch.setattr("sloth.runtime.cloud_engine.query_catalogue", offer)
+    monkeypatch.setattr("sloth.runtime.pulumi.query_catalogue", offer)
     file = tmp_path / "sloth.yaml"
     file.write_text(describe_provider(registry.provider("hcloud"))["example"])
     show_provider("hcloud", Options(files=(file,)))

@@ -6,7 +6,7 @@ import pytest
 
 from sloth import registry
 from sloth.clouds import public_address
-from sloth.clouds.access import with_auto_cidr
+from sloth.clouds.firewall_access import with_auto_cidr
 from sloth.errors import CredentialsError
 from sloth.model.node import Machine, Profile
 from sloth.model.recorded_machine import dump_machine, parse_machine
@@ -17,7 +17,7 @@ from sloth.testing import FakeMachines
 COVERS = (
     "sloth/runtime/recorded_machines.py",
     "sloth/runtime/machines.py",
-    "sloth/runtime/admission.py",
+    "sloth/runtime/firewall_access.py",
     "sloth/model/recorded_machine.py",
     "sloth/cluster/change/review.py",
 )

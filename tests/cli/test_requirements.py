@@ -6,16 +6,16 @@ import pytest
 
 from sloth import registry
 from sloth.errors import MachinesError
-from sloth.pulumi import plugins, tool
+from sloth.pulumi import cli_binary, plugins
 from sloth.registry import provider
 from sloth.runtime import context, requirements
 from sloth.runtime.missing_requirements import ensure_cloud_requirements
-from sloth.runtime.prompts import TerminalUser
+from sloth.runtime.terminal_user import TerminalUser
 
 COVERS = (
     "sloth/runtime/requirements.py",
     "sloth/runtime/missing_requirements.py",
-    "sloth/operations/doctor/clouds.py",
+    "sloth/operations/doctor/cloud_checks.py",
     "sloth/operations/doctor/fixes.py",
 )
 
@@ -42,7 +42,7 @@ def fetched(world, monkeypatch):
 
     def install_tool(*_, **__):
         done.append("engine")
-        monkeypatch.setattr(tool, "find_cli", lambda _: ("pulumi", tool.VERSION))
+        monkeypatch.setattr(cli_binary, "find_cli", lambda _: ("pulumi", cli_binary.VERSION))
 
     def install_sdk(_):
         done.append("sdk")
@@ -64,8 +64,8 @@ def fetched(world, monkeypatch):
     monkeypatch.setattr(requirements, "install_pulumi_cli", install_tool)
     monkeypatch.setattr(requirements, "install_plugin", lambda *_, **__: done.append("plugin"))
     monkeypatch.setattr(plugins, "is_plugin_available", lambda *_: "plugin" in done)
-    monkeypatch.setattr("sloth.operations.doctor.look._ALWAYS", ())
-    monkeypatch.setattr("sloth.operations.doctor.look._LAST", ())
+    monkeypatch.setattr("sloth.operations.doctor.checks._ALWAYS", ())
+    monkeypatch.setattr("sloth.operations.doctor.checks._LAST", ())
     return done
 
 

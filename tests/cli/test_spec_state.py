@@ -9,27 +9,27 @@ import pytest
 from typer.main import get_command
 
 import sloth as package
-from sloth.backup.record import get_keyring
+from sloth.backup.state_entries import get_keyring
 from sloth.cli.main import app
 from sloth.errors import StateError
 from sloth.model.commands import SERVERS, list_ineffective_options
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.run_history import RunHistory
-from sloth.runtime.cloud_engine import read_pulumi_state, write_pulumi_state
+from sloth.runtime.pulumi import read_pulumi_state, write_pulumi_state
 from sloth.runtime.spec import list_cluster_names, state_address, state_of
-from sloth.state.places import open_state_store
-from sloth.state.store import RecordStore
+from sloth.state.backends import open_state_store
+from sloth.state.record_store import RecordStore
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 
 COVERS = (
     "sloth/runtime/state_move.py",
     "sloth/runtime/spec.py",
-    "sloth/runtime/second_spec.py",
-    "sloth/state/pointer.py",
-    "sloth/state/store.py",
-    "sloth/state/places.py",
+    "sloth/runtime/spec_conflicts.py",
+    "sloth/state/move_pointer.py",
+    "sloth/state/record_store.py",
+    "sloth/state/backends.py",
 )
 
 STACKS = {"cloud.json": b"{}"}
@@ -241,7 +241,7 @@ def test_import_leaves_a_pointer_that_older_releases_refuse(world, local, must, 
     team, old = f"file://{world.directory}/team", world.state
     must(f"state import demo.sloth --state {team}")
     assert state_address(Options(), "demo") == team
-    monkeypatch.setattr("sloth.state.store.read_pointer", lambda _: "")
+    monkeypatch.setattr("sloth.state.record_store.read_pointer", lambda _: "")
     for use in (old.load, lambda: old.restore(Record(cluster="demo"))):
         with pytest.raises(StateError) as caught:
             use()

@@ -8,11 +8,11 @@ import pytest
 from sloth.errors import StateError
 from sloth.model.secret import known_values
 from sloth.state import crypt
-from sloth.state.store import KEPT_REVISIONS
+from sloth.state.record_store import KEPT_REVISIONS
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 
-COVERS = ("sloth/operations/state", "sloth/state/store.py", "sloth/state/rekey.py", "sloth/state/secrets_provider.py")
+COVERS = ("sloth/operations/state", "sloth/state/record_store.py", "sloth/state/rekey.py", "sloth/state/secrets_provider.py")
 
 PASSPHRASE = "some words that are mine"
 

@@ -7,18 +7,18 @@ import pytest
 from sloth.model.options import Options
 from sloth.operations.backup.drill import action as drill
 from sloth.terminal.console import stdout
-from sloth.terminal.sentences import print_sentences
+from sloth.terminal.word_wrap import print_sentences
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.world import DegradedCluster, build
 from tests.screen import open_screen, run_on_screen
 
 COVERS = (
     "sloth/operations/health/table.py",
-    "sloth/operations/health/summary.py",
+    "sloth/operations/health/problem_summary.py",
     "sloth/operations/upgrade/table.py",
     "sloth/operations/backup/table.py",
     "sloth/operations/nodes/command.py",
-    "sloth/cluster/change/view.py",
+    "sloth/cluster/change/result_text.py",
 )
 
 TABLE = 6  # lines

@@ -8,7 +8,7 @@ from sloth.errors import MachinesError, UsageError
 from sloth.model.plan import MachineRequest
 from sloth.runtime.api_access import list_api_endpoints
 
-COVERS = ("sloth/operations/power", "sloth/phases/outdated_machines.py", "sloth/runtime/left_out.py")
+COVERS = ("sloth/operations/power", "sloth/phases/machines/outdated_machines.py", "sloth/runtime/stopped_nodes.py")
 
 
 @pytest.fixture

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts.entries import parse_index
-from sloth.artifacts.layout import Variant
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.index_format import parse_index
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.store import Store
+from sloth.artifacts.mirror_layout import Variant
 from sloth.config.load import load as load_spec
-from sloth.contracts.delivery import deliver
+from sloth.contracts.artifact_delivery import deliver
 from sloth.model.artifact import Need
 from sloth.runtime.applied_spec import with_applied_addons
 from tests.unit.commands import toy

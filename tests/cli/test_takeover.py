@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from sloth.backup.agreed_keep import is_imported_retention
-from sloth.backup.record import with_backup_location, with_keys
+from sloth.backup.confirmed_retention import is_imported_retention
+from sloth.backup.state_entries import with_backup_location, with_keys
 from sloth.cli.main import app
 from sloth.errors import StateError
 from sloth.model.command_needs import STRICT
@@ -19,12 +19,12 @@ from sloth.model.join_tokens import JoinTokens
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret, known_values
-from sloth.operations.autoscaler.waiting import require_no_unfinished_work
-from sloth.operations.state.transfer import mark_imported
-from sloth.phases.unfinished import refuse_if_blocked
-from sloth.runtime.export_gap import find_export_gap
-from sloth.runtime.prompts import TerminalUser
+from sloth.operations.autoscaler.unfinished_work import require_no_unfinished_work
+from sloth.operations.state.export_import import mark_imported
+from sloth.phases.unfinished_operations import refuse_if_blocked
+from sloth.runtime.backup_export import find_export_gap
 from sloth.runtime.spec import load
+from sloth.runtime.terminal_user import TerminalUser
 from sloth.state import crypt
 from tests.cli.conftest import next_command
 from tests.unit.backup.material import keys
@@ -35,16 +35,16 @@ from tests.unit.state.test_kms import new_key
 
 COVERS = (
     "sloth/operations/state",
-    "sloth/runtime/export_gap.py",
+    "sloth/runtime/backup_export.py",
     "sloth/runtime/spec_files.py",
-    "sloth/cluster/imported.py",
+    "sloth/cluster/imported_state.py",
     "sloth/state/export_file.py",
-    "sloth/state/export_note.py",
-    "sloth/state/import_note.py",
+    "sloth/state/last_export.py",
+    "sloth/state/imported_files.py",
     "sloth/model/export_gap.py",
-    "sloth/backup/agreed_keep.py",
-    "sloth/phases/unfinished.py",
-    "sloth/operations/autoscaler/waiting.py",
+    "sloth/backup/confirmed_retention.py",
+    "sloth/phases/unfinished_operations.py",
+    "sloth/operations/autoscaler/unfinished_work.py",
 )
 
 WORDS = "Grüße aus dem Keller"
@@ -54,7 +54,7 @@ GIVEN = {"SLOTH_EXPORT_PASSPHRASE": WORDS}
 @pytest.fixture(autouse=True)
 def cheap_keys(monkeypatch):
     monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)
-    monkeypatch.setattr("sloth.operations.state.first_key.generate_backup_keys", lambda _: keys())
+    monkeypatch.setattr("sloth.operations.state.first_backup_key.generate_backup_keys", lambda _: keys())
 
 
 @pytest.fixture

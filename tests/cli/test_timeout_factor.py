@@ -6,10 +6,10 @@ import pytest
 
 from sloth.errors import TooSlow
 from sloth.hints import add_selection_options
-from sloth.model.limits import VARIABLE, get_timeout_factor, with_larger_factor
 from sloth.model.options import Options
+from sloth.model.timeout_factor import VARIABLE, get_timeout_factor, with_larger_factor
 
-COVERS = ("sloth/model/limits.py", "sloth/runtime/command.py")
+COVERS = ("sloth/model/timeout_factor.py", "sloth/runtime/command.py")
 
 
 @pytest.mark.parametrize("value", ["0", "0.5", "-2", "101", "nan", "inf", "3x", "1,5"])

@@ -14,21 +14,21 @@ from sloth.model.phase import Each
 from sloth.model.record import Record
 from sloth.model.step import Put, script_from_steps
 from sloth.operations.nodes.action_exec import EXEC
-from sloth.phases.looks import connect_phases
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
-from sloth.runtime.sync import node_lock
-from sloth.runtime.sync.catch_up import describe_divergence
-from sloth.runtime.sync.packing import unpack_replica
-from sloth.state.places import open_state_store
+from sloth.runtime.state_sync import node_lock
+from sloth.runtime.state_sync.catch_up import describe_divergence
+from sloth.runtime.state_sync.replica_format import unpack_replica
+from sloth.state.backends import open_state_store
 from tests.unit.commands import toy, toy_state
 
 COVERS = (
-    "sloth/runtime/sync",
-    "sloth/runtime/sync/node_guard.py",
-    "sloth/runtime/sync/guard.py",
-    "sloth/runtime/sync/node_lock.py",
-    "sloth/runtime/sync/catch_up.py",
+    "sloth/runtime/state_sync",
+    "sloth/runtime/state_sync/node_guard.py",
+    "sloth/runtime/state_sync/guard.py",
+    "sloth/runtime/state_sync/node_lock.py",
+    "sloth/runtime/state_sync/catch_up.py",
     "sloth/runtime/restart.py",
     "sloth/runtime/newest_record.py",
     "sloth/runtime/context.py",

@@ -7,29 +7,29 @@ from itertools import combinations
 import pytest
 import typer.main
 
-from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
+from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
 from sloth.backup.volumes import KeptVolume, with_kept_volume
 from sloth.cli.main import app
 from sloth.errors import SlothError, UsageError
 from sloth.model.command_needs import STRICT, Command
+from sloth.model.os_updates import UpdateProgress
 from sloth.model.secret import Secret
-from sloth.model.updates import UpdateProgress
 from sloth.model.volume import VolumeCopy
 from sloth.operations.backup.action_schedule import _SCHEDULE
 from sloth.operations.recover.actions import _SELF_HEALING
-from sloth.phases.unfinished import find_blocker, refuse_if_blocked
+from sloth.phases.unfinished_operations import find_blocker, refuse_if_blocked
 from sloth.runtime import context
 from sloth.runtime.spec import load
 from tests.command_needs import declared
 
 COVERS = (
-    "sloth/phases/unfinished.py",
-    "sloth/health/operations.py",
+    "sloth/phases/unfinished_operations.py",
+    "sloth/health/unfinished_operations.py",
     "sloth/model/commands.py",
     "sloth/runtime/context.py",
     "sloth/model/command_needs.py",
-    "sloth/cluster/commands.py",
-    "sloth/operations/backup/needs.py",
+    "sloth/cluster/command_requirements.py",
+    "sloth/operations/backup/command_requirements.py",
 )
 
 KEY = Secret("{}", known=False)

@@ -13,13 +13,13 @@ from tests.unit.commands import toy
 from tests.unit.commands.test_swap import peers
 
 COVERS = (
-    "sloth/phases/silence.py",
-    "sloth/phases/catch_up.py",
-    "sloth/phases/every_node.py",
-    "sloth/cluster/falling_silent.py",
+    "sloth/phases/unreachable.py",
+    "sloth/phases/nodes/catch_up.py",
+    "sloth/phases/require_all_nodes.py",
+    "sloth/cluster/unreachable_nodes.py",
     "sloth/cluster/up_action.py",
-    "sloth/runtime/silent_ending.py",
-    "sloth/phases/revoked_guests.py",
+    "sloth/runtime/skipped_nodes.py",
+    "sloth/phases/mesh/revoked_access.py",
 )
 
 KEY = base64.b64encode(bytes(range(32))).decode()

@@ -8,21 +8,21 @@ import pytest
 from sloth import registry
 from sloth.backup.catalogue import mark_location_if_mounted
 from sloth.backup.names import MARK
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import with_backup_location
+from sloth.backup.state_entries import with_backup_location
+from sloth.backup.storage import DirectoryLocation
 from sloth.errors import StateError
 from sloth.model.record import Record
 from sloth.model.step import Put
-from sloth.node_setup.unit import Unit, list_restarted_units
+from sloth.node_setup.systemd_unit import Unit, list_restarted_units
 from sloth.testing.contract import sample_cluster
 from tests.screen import run_on_screen
 
 COVERS = (
-    "sloth/cluster/plan_screen.py",
-    "sloth/cluster/plan_background.py",
+    "sloth/cluster/plan_overview.py",
+    "sloth/cluster/plan_details.py",
     "sloth/cluster/up_command.py",
     "sloth/cluster/down_command.py",
-    "sloth/cluster/change/view.py",
+    "sloth/cluster/change/result_text.py",
 )
 
 READY = "nodes Ready, Kubernetes v1.36.3"
@@ -64,7 +64,7 @@ def test_a_life_leaves_only_results(world):
 
 
 def test_an_untested_version_is_named_until_the_spec_is_applied(world, sloth, monkeypatch):
-    monkeypatch.setattr("sloth.runtime.run_start.untested_warnings", lambda *_: ["it is untested"])
+    monkeypatch.setattr("sloth.runtime.spec_preflight.untested_warnings", lambda *_: ["it is untested"])
     world.write(workers=1)
     assert ["is untested" in sloth(*line.split()).stderr for line in ("up", "up", "plan --verbose")] == [True, False, True]
 

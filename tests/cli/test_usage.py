@@ -6,7 +6,12 @@ import shlex
 
 import pytest
 
-COVERS = ("sloth/runtime/spec.py", "sloth/runtime/command.py", "sloth/cli/forwarding.py", "sloth/runtime/forwarded_words.py")
+COVERS = (
+    "sloth/runtime/spec.py",
+    "sloth/runtime/command.py",
+    "sloth/cli/forwarded_arguments.py",
+    "sloth/runtime/forwarded_arguments.py",
+)
 
 WIDE = {"COLUMNS": "200"}
 

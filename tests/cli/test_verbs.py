@@ -17,7 +17,7 @@ from sloth.model.node import Login
 from sloth.model.options import Options, Outcome
 from sloth.model.severity import Severity
 from sloth.operations.doctor import actions as doctoring
-from sloth.operations.doctor.look import Finding
+from sloth.operations.doctor.checks import Finding
 from sloth.runtime.run_command import execute
 from sloth.ssh import session as ssh
 from sloth.testing import FakeMachines
@@ -36,9 +36,9 @@ COVERS = (
     "sloth/cluster/down_action.py",
     "sloth/runtime/command.py",
     "sloth/runtime/run_command.py",
-    "sloth/runtime/report.py",
+    "sloth/runtime/error_report.py",
     "sloth/runtime/spec.py",
-    "sloth/runtime/prompts.py",
+    "sloth/runtime/terminal_user.py",
     "sloth/operations/doctor/actions.py",
     "sloth/operations/doctor/command.py",
     "sloth/operations/state/unlock_command.py",
@@ -221,7 +221,7 @@ def test_every_verb_fails_in_json_too(world, envelope, words):
 
 
 def test_up_counts_the_changes_that_it_does_not_name(world, sloth, monkeypatch):
-    monkeypatch.setattr("sloth.cluster.change.view._MAX_LISTED_CHANGES", 1)
+    monkeypatch.setattr("sloth.cluster.change.result_text._MAX_LISTED_CHANGES", 1)
     sloth("up")
     for host in world.living().values():
         host.write("/etc/toy.conf", "edited")
@@ -500,9 +500,9 @@ def test_no_color(world, sloth, words, env):
 
 
 def test_the_live_picture_is_for_terminals(world, monkeypatch):
-    from sloth.runtime.prompts import TerminalUser
-    from sloth.terminal.rich_view import RichView
-    from sloth.terminal.streams import JsonLines, PlainView
+    from sloth.runtime.terminal_user import TerminalUser
+    from sloth.terminal.line_views import JsonLines, PlainView
+    from sloth.terminal.live_view import RichView
 
     def kinds(**settings):
         made = TerminalUser(Options(**settings)).make_listeners()

@@ -8,21 +8,21 @@ from pathlib import Path
 import pytest
 
 import sloth as package
+from sloth.cli.cluster_selection import choose_cluster
 from sloth.cli.kube.command import run as run_kube
-from sloth.cli.scope import choose_cluster
 from sloth.config.secret_files import resolve_secret_files
-from sloth.config.tree import Mark, build_tree
+from sloth.config.yaml_tree import Mark, build_tree
 from sloth.model.options import Options
-from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.spec_search import find_nearest_spec
+from sloth.runtime.terminal_user import TerminalUser
 from sloth.testing.kube import FakeKube
 
 COVERS = (
-    "sloth/runtime/second_spec.py",
+    "sloth/runtime/spec_conflicts.py",
     "sloth/runtime/spec_search.py",
-    "sloth/runtime/spec_place.py",
+    "sloth/runtime/spec_location.py",
     "sloth/runtime/spec.py",
-    "sloth/cli/scope.py",
+    "sloth/cli/cluster_selection.py",
     "sloth/cluster/down_action.py",
     "sloth/clouds/protection.py",
 )

@@ -26,7 +26,7 @@ from pulumi.runtime.stack import run_pulumi_func
 
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan
-from sloth.model.names import NamePlan
+from sloth.model.dns_records import NamePlan
 from tests.clouds import fakes, sdk
 from tests.clouds.fakes.rules import Refused
 

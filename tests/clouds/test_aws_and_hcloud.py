@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import catalogue_request, choose_placements
+from sloth.clouds.placement import catalogue_request, choose_placements
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
 from sloth.model.ownership import Evidence, classify_by_owner

@@ -348,7 +348,7 @@ def test_a_fake_knows_only_what_the_sdk_knows(name):
 )
 def test_a_plugin_understands_what_its_cloud_says(name, kind):
     """Its own patterns and the common ones, as the engine's adapter asks them."""
-    from sloth.pulumi.faults import classify_error_text
+    from sloth.pulumi.error_translation import classify_error_text
 
     words = {"what": "a thing", "by": "another thing", "size": "s", "location": "l", "seconds": 1}
     fault = classify_error_text(fakes.find(name).texts[kind].format(**words), CLOUDS[name].faults)

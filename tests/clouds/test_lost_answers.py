@@ -13,8 +13,8 @@ from itertools import islice
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.pulumi.questions import query_cloud
-from sloth.pulumi.settle import Task, apply_stack_plan
+from sloth.pulumi.apply_stack import Task, apply_stack_plan
+from sloth.pulumi.cloud_queries import query_cloud
 from sloth.pulumi.stack import PulumiStack
 from tests.clouds import fakes
 from tests.clouds.engine import STACK, Engine

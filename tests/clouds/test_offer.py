@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.runtime.cloud_engine import query_catalogue
+from sloth.runtime.pulumi import query_catalogue
 from tests.clouds.engine import TOOL
 from tests.clouds.fakes.hcloud import Fake
 from tests.clouds.plugins import CLOUDS

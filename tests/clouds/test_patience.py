@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from sloth import registry
-from sloth.pulumi.faults import classify_error_text
+from sloth.pulumi.error_translation import classify_error_text
 
 PASSING = [
     # hetznercloud/hcloud-go, error.go: another action is running; client_handler_retry.go tries again after conflicts only

@@ -5,13 +5,13 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import catalogue_request
+from sloth.clouds.capacity_refusals import Choice, with_refused_choices
 from sloth.clouds.images import Images
-from sloth.clouds.places import ADVICE
-from sloth.clouds.refusals import Choice, with_refused_choices
+from sloth.clouds.placement import catalogue_request
+from sloth.clouds.pool_matching import ADVICE
 from sloth.model.cloud import PriceList, Size
 from sloth.model.record import Record
-from sloth.pulumi import placing
+from sloth.pulumi import node_placement
 from tests.clouds.fakes import aws, gcp
 from tests.clouds.graph import asked
 from tests.clouds.test_architectures import spec_of
@@ -40,9 +40,9 @@ def test_only_a_size_that_the_cloud_lists_there_is_advised(monkeypatch, name, pr
         monkeypatch.setitem(aws.TYPES, size, aws.TYPES["m7i.large"])
     monkeypatch.setitem(gcp.TYPES, "n2-standard-2", gcp.TYPES["e2-standard-2"])
     cloud = registry.provider(name)
-    monkeypatch.setattr(placing, "query_cloud", lambda engine, question: asked(cloud, question))
+    monkeypatch.setattr(node_placement, "query_cloud", lambda engine, question: asked(cloud, question))
     spec = spec_of(cloud, cloud.example["size"])
-    placements = placing.place_nodes(
+    placements = node_placement.place_nodes(
         ["p0-1"],
         {},
         {},

@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from sloth import registry
-from sloth.pulumi.faults import classify_error_text
+from sloth.pulumi.error_translation import classify_error_text
 from tests.clouds import strict
 from tests.clouds.fakes.vultr import INSTANCE, VPC
 from tests.clouds.fakes.vultr_api import REMOVED

@@ -307,7 +307,7 @@ def test_openstack_takes_an_entry_of_clouds_yaml(monkeypatch):
 @pytest.mark.parametrize("name", NAMES)
 def test_refusals_are_understood(name):
     """The texts of the fake are the cloud's own, as far as its sources tell them."""
-    from sloth.pulumi.faults import classify_error_text
+    from sloth.pulumi.error_translation import classify_error_text
 
     fake, own = fakes.find(name), registry.provider(name).faults
     words = {"size": "m", "location": "l", "what": "Port a", "by": "Instance b", "seconds": 1}

@@ -60,7 +60,7 @@ def cluster(out: Path, patch: pytest.MonkeyPatch) -> Path:
     """A cluster on toy machines with records, journal, keys and a backup, and a saved plan. Returns its folder."""
     from sloth.backup.catalogue import mark_verified
     from sloth.backup.manifest import split_signature
-    from sloth.backup.places import DirectoryLocation
+    from sloth.backup.storage import DirectoryLocation
 
     place = Path(tempfile.mkdtemp())
     world = standing(place, patch)
@@ -129,8 +129,8 @@ def after_a_restore(out: Path) -> None:
 
 def beside_the_record(place: Path) -> None:
     """The pointer of a record that has moved, and what maintenance runs remember on nodes."""
-    from sloth.model.round_state import MaintenanceState
-    from sloth.state.pointer import build_pointer
+    from sloth.model.maintenance_state import MaintenanceState
+    from sloth.state.move_pointer import build_pointer
 
     (place / "pointer").write_bytes(build_pointer("shop", 7, "s3://team/state"))
     halted = MaintenanceState(serial=3, at=1797612896, by="cp-1", updated=["cp-1"], halt="it is not Ready", halted_node="work-1")
@@ -184,8 +184,8 @@ def backup_with_a_volume(place: Path) -> None:
 
 def artifacts(place: Path) -> None:
     """A mirror of one file, `sloth.lock`, and what an interrupted `down` at a cloud has found unproven."""
-    from sloth.artifacts.entries import Entry, dump_index
-    from sloth.pulumi import doubts
+    from sloth.artifacts.index_format import Entry, dump_index
+    from sloth.pulumi import unproven_resources
 
     data = b"hello"
     sha256 = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
@@ -197,7 +197,7 @@ def artifacts(place: Path) -> None:
     (place / "pins/sloth.lock").parent.mkdir()
     components = {"components": {"v1.36.3": {"etcd": "3.6.8-0"}}}
     (place / "pins/sloth.lock").write_text(dump_index([entry], {"hcloud": {"debian-13": "310557660"}}, components))
-    doubts.save_unproven_keys(place / "engine", "sample-id", {("hcloud:index/server:Server", "43")})
+    unproven_resources.save_unproven_keys(place / "engine", "sample-id", {("hcloud:index/server:Server", "43")})
 
 
 def main(out: Path) -> None:
@@ -218,7 +218,7 @@ def main(out: Path) -> None:
     beside_the_record(place)
     logins(place)
     backup_with_a_volume(place)
-    from sloth.state.owner import make_current_owner
+    from sloth.state.lock_owner import make_current_owner
 
     lock = place / "data/clusters/shop/lock"
     lock.write_bytes(make_current_owner("up").as_json())  # as a run leaves it that is killed

@@ -14,7 +14,7 @@ from sloth import registry
 from sloth.cli.main import app
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
-from sloth.model.originals import CreatedResources, with_created_resources
+from sloth.model.created_resources import CreatedResources, with_created_resources
 from sloth.model.record import DeployedImage, FailedDeploy, Record
 from sloth.model.secret import Secret
 from sloth.operations.nodes.update.actions import update_nodes

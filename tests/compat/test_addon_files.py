@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.ensure import ensure_artifacts
-from sloth.artifacts.entries import parse_index
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.lock import read_lock
-from sloth.artifacts.store import Store
-from sloth.catalogue.choice import chosen, with_defaults
-from sloth.catalogue.folder import load_addon
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.selection import chosen, with_defaults
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.http_download import Http
+from sloth.artifacts.index_format import parse_index
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.errors import StateError
 from sloth.model.artifact import Delivery
 from sloth.model.record import Record
@@ -22,7 +22,7 @@ from tests import release_files
 from tests.unit.artifacts.test_addon_file import CHART, archive
 from tests.unit.artifacts.web import running
 
-COVERS = ("sloth/artifacts/addon_file.py", "sloth/artifacts/entries.py", "sloth/artifacts/lock.py")
+COVERS = ("sloth/artifacts/addon_file.py", "sloth/artifacts/index_format.py", "sloth/artifacts/lock_file.py")
 
 SAMPLES = Path(__file__).parent / "47d5082" / "addon-files"
 RELEASED = {

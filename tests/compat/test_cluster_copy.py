@@ -4,15 +4,20 @@ import json
 
 import pytest
 
-from sloth.model.round_state import parse_newest_state
-from sloth.runtime.sync.packing import unpack_replica
-from sloth.state.pointer import read_pointer
+from sloth.model.maintenance_state import parse_newest_state
+from sloth.runtime.state_sync.replica_format import unpack_replica
+from sloth.state.move_pointer import read_pointer
 from tests.compat.conftest import RELEASES
 from tests.compat.test_further_fields import open_record  # noqa: F401
 from tests.compat.test_stored import within
 from tests.unit.commands.toy_state import folder_of
 
-COVERS = ("sloth/runtime/sync/packing.py", "sloth/model/goal.py", "sloth/model/round_state.py", "sloth/state/pointer.py")
+COVERS = (
+    "sloth/runtime/state_sync/replica_format.py",
+    "sloth/model/pending_change.py",
+    "sloth/model/maintenance_state.py",
+    "sloth/state/move_pointer.py",
+)
 
 
 @pytest.fixture(params=[folder for folder in RELEASES if (folder / "stored/pointer").exists()], ids=lambda folder: folder.name)

@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.blob_store import Stored
+from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.store import Stored
 from sloth.model.artifact import Artifact
-from sloth.state.owner import make_current_owner
+from sloth.state.lock_owner import make_current_owner
 from tests.compat.conftest import RELEASES
 from tests.compat.stores import cluster_with
 
-COVERS = ("sloth/state/record_json.py", "sloth/state/owner.py", "sloth/model/record.py")
+COVERS = ("sloth/state/record_json.py", "sloth/state/lock_owner.py", "sloth/model/record.py")
 
 PLANS = ("--context", "shop")
 NOTE = "sloth.dev/note"

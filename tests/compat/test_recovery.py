@@ -6,8 +6,8 @@ import pytest
 
 from sloth.backup.inventory import Inventory
 from sloth.backup.lineage import read_lineages
-from sloth.backup.places import DirectoryLocation
-from sloth.state.in_files import StateFile
+from sloth.backup.storage import DirectoryLocation
+from sloth.state.file_store import StateFile
 from sloth.state.passphrase import passphrase
 from tests.compat.conftest import RELEASES
 from tests.compat.test_stored import PASSPHRASE

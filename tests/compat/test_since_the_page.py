@@ -9,15 +9,20 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.record import get_current_keys
-from sloth.backup.stored_file import verify_chunks
+from sloth.backup.encrypted_stream import verify_chunks
+from sloth.backup.state_entries import get_current_keys
 from sloth.web.login.store import Store
 from sloth.web.login.users import Users
 from tests.compat.conftest import COMMITS, RELEASES
 from tests.compat.test_stored import PASSPHRASE
 from tests.unpacking import read_copy
 
-COVERS = ("sloth/web/login/store.py", "sloth/web/login/users.py", "sloth/fleet/plans/store.py", "sloth/backup/stored_file.py")
+COVERS = (
+    "sloth/web/login/store.py",
+    "sloth/web/login/users.py",
+    "sloth/fleet/plans/store.py",
+    "sloth/backup/encrypted_stream.py",
+)
 
 
 @pytest.fixture(params=RELEASES[COMMITS.index("cefce0f8") :], ids=lambda folder: folder.name)

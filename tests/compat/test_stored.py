@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.mirror import Mirror
-from sloth.engine.journal import read_operation_log
+from sloth.engine.operation_log import read_operation_log
 from sloth.kube import Connection
 from sloth.state.connections import vault_in
 from tests.compat.stores import cluster_with

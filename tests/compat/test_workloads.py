@@ -18,9 +18,9 @@ from tests.compat.workloads import DEPLOY, DIGESTS, enter_project, open_cloud, o
 from tests.kube.addons.helm import helm
 
 COVERS = (
-    "sloth/applications/marker.py",
-    "sloth/applications/journal.py",
-    "sloth/catalogue/releases.py",
+    "sloth/applications/revision_marker.py",
+    "sloth/applications/deploy_journal.py",
+    "sloth/addon_manager/helm_releases.py",
     "sloth/managed/layout.py",
     "sloth/operations/micro/deployment/gateway.py",
     "sloth/operations/micro/deployment/history.py",

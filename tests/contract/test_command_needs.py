@@ -5,7 +5,11 @@ import re
 from sloth.model.command_needs import STRICT, Command
 from tests.command_needs import ROOT, list_declared
 
-COVERS = ("sloth/model/command_needs.py", "sloth/cluster/commands.py", "sloth/operations/backup/needs.py")
+COVERS = (
+    "sloth/model/command_needs.py",
+    "sloth/cluster/command_requirements.py",
+    "sloth/operations/backup/command_requirements.py",
+)
 
 SHARED = ("runtime", "phases", "engine", "managed")
 COMPARISON = re.compile(r"(?<!for )\b(verb|operation|command\.name) (==|!=|in|not in) [\"(_A-Z]")

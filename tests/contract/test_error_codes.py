@@ -35,7 +35,7 @@ ERRORS = {
 }  # fmt: skip
 # Texts that look like a code and are none, with the file that has them.
 NO_CODES = {
-    "state/status": "sloth/artifacts/build_from_source/debian.py",  # a path below apt's private folder
+    "state/status": "sloth/artifacts/build_from_source/debian_layer.py",  # a path below apt's private folder
     "run/killed": "sloth/engine/runner.py",  # what the journal says of a run that never came to its end
 }
 

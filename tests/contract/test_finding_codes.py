@@ -12,13 +12,13 @@ from typer.testing import CliRunner
 from sloth.cli.explain import explain_field, read_finding_entries
 from sloth.cli.main import app
 from sloth.errors import UsageError
-from sloth.health.pods import WORKLOAD_CODES
+from sloth.health.system_pods import WORKLOAD_CODES
 from sloth.operations.recover.diagnosis import Kind
 
 COVERS = ("docs/reference/findings.md", "sloth/health", "sloth/operations/health", "sloth/operations/recover/diagnosis.py")
 
 SOURCES = sorted(Path(import_module("sloth.health").__path__[0]).rglob("*.py"))
-SOURCES.append(Path(import_module("sloth.operations.health.site_records").__file__))
+SOURCES.append(Path(import_module("sloth.operations.health.site_dns").__file__))
 # Codes that are no literal in a call, by the text of the argument.
 COMPUTED = {
     "missing.code": ("load-balancer-failed", "no-load-balancer"),

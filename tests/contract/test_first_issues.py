@@ -4,7 +4,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from sloth import registry
-from sloth.catalogue.folder import catalogue
+from sloth.addon_manager.definition import catalogue
 from sloth.cli.providers import ABILITIES
 from sloth.contracts.cloud import Cloud
 

@@ -12,9 +12,9 @@ from sloth import registry
 from sloth.config.load import load, load_recorded_spec
 from sloth.errors import ConfigError, CredentialsError
 from sloth.model.step import Do
-from sloth.node_setup.custom.entries import list_entries
-from sloth.node_setup.custom.notes import OWN_PACKAGES
-from sloth.node_setup.inventory import list_written_paths
+from sloth.node_setup.custom.setup_entries import list_entries
+from sloth.node_setup.custom.undo_log import OWN_PACKAGES
+from sloth.node_setup.host_inventory import list_written_paths
 from sloth.operations.support.redact import redact_spec
 from sloth.testing.contract import sample_cluster
 

@@ -72,8 +72,8 @@ TERMINAL_MODULES = (
     "typer",
     "sloth.terminal.console",
     "sloth.terminal.error_panel",
-    "sloth.runtime.prompts",
-    "sloth.runtime.report.report_error",
+    "sloth.runtime.terminal_user",
+    "sloth.runtime.error_report.report_error",
     "sloth.runtime.run_command",
     "sys.stdin",
     "sys.stdout",
@@ -118,7 +118,7 @@ def test_only_views_print():
         "sys.stderr.write('x')",
         "from sys import stdout",
         "import typer",
-        "def ask():\n    from sloth.runtime.prompts import say",
+        "def ask():\n    from sloth.runtime.terminal_user import say",
         "from sloth.terminal.console import stdout",
     ],
 )
@@ -152,4 +152,4 @@ def test_up_loads_no_more_modules():
     done = subprocess.run([sys.executable, "-c", text], cwd=ROOT, capture_output=True, text=True, timeout=60, check=True)
     loaded = set(done.stdout.split())
     assert sum(name.startswith("sloth.") for name in loaded) <= 666
-    assert not loaded & {"asyncio", "sloth.cluster.rehearsal", "sloth.cluster.managed", "sloth.phases.health_probe"}
+    assert not loaded & {"asyncio", "sloth.cluster.dry_run", "sloth.cluster.managed_up", "sloth.phases.health_probe"}

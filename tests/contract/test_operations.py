@@ -9,13 +9,13 @@ from sloth.cli.main import app
 from sloth.errors import UsageError
 from sloth.fleet.plans.operations import MAX_COUNT, MAX_NAMES, OPERATIONS, read_request
 from sloth.model.change import RunOperation
-from sloth.web import rights
+from sloth.web import permissions
 from sloth.web.runs.requests import RunRequest, build_approval, parse_request
 
 COVERS = (
     "sloth/fleet/plans/operations.py",
     "sloth/assistant/tools/definitions.py",
-    "sloth/web/rights.py",
+    "sloth/web/permissions.py",
     "sloth/web/runs/requests.py",
     "sloth/model/change.py",
 )
@@ -79,7 +79,7 @@ def test_command_line_takes_what_the_table_writes(verb, parse):
     assert flatten(sample(verb)[each.name] for each in operation.parameters if each.is_passed) <= values
     assert operation.loses_volumes == ("--allow-data-loss" in options and verb not in LOSING_NO_VOLUMES)
     assert "--yes" in options or not operation.asks
-    assert "create" in rights.VERBS[operation.right]
+    assert "create" in permissions.VERBS[operation.right]
     if operation.plan_command:
         _, values = parse(request.build_plan_command("saved.plan"))
         assert flatten(SAMPLES[name] for name in operation.plan_takes) <= values

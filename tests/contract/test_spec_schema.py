@@ -16,10 +16,10 @@ import yaml
 from jsonschema import Draft202012Validator
 
 from sloth import registry
-from sloth.config.assemble import assemble_schema, load_core_schema, pool_schema, provider_pool_fields, resolve_ref
 from sloth.config.check import build_published_schema
 from sloth.config.load import Loaded, load
-from sloth.config.reference import render_spec_reference
+from sloth.config.reference_page import render_spec_reference
+from sloth.config.schema_assembly import assemble_schema, load_core_schema, pool_schema, provider_pool_fields, resolve_ref
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError
 from sloth.model import spec as model
@@ -29,9 +29,9 @@ from sloth.testing.contract import sample_cluster
 
 COVERS = (
     "sloth/config/schema",
-    "sloth/config/build.py",
-    "sloth/config/reference.py",
-    "sloth/config/assemble.py",
+    "sloth/config/build_spec.py",
+    "sloth/config/reference_page.py",
+    "sloth/config/schema_assembly.py",
     "sloth/model/spec.py",
     "docs/reference/spec.md",
 )

@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
-from sloth.certificates.file import CertificateFile
-from sloth.model.calendar import find_next_run
-from sloth.operations.maintain import actions, jobs, window
-from sloth.operations.maintain import round as round_module
+from sloth.certificates.certificate_file import CertificateFile
+from sloth.model.cron import find_next_run
+from sloth.operations.maintenance import actions, jobs, window
+from sloth.operations.maintenance import run as round_module
 from sloth.runtime import health_view
 from tests.degraded_cluster import toy
 from tests.unit.commands import toy_nodes

@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import StepError
-from sloth.model.goal import PendingChange
-from sloth.model.link import LinkedCluster, LinkedNode
-from sloth.phases.links import SetUpLinksAndClients
-from sloth.runtime.spec_place import remember_spec_location
+from sloth.model.linked_cluster import LinkedCluster, LinkedNode
+from sloth.model.pending_change import PendingChange
+from sloth.phases.cluster_links import SetUpLinksAndClients
+from sloth.runtime.spec_location import remember_spec_location
 
 COVERS = (
     "sloth/operations/backup/after_restore.py",

@@ -6,7 +6,7 @@ import yaml
 COVERS = (
     "sloth/runtime/kubeconfig_update.py",
     "sloth/runtime/api_access.py",
-    "sloth/phases/kubeconfig.py",
+    "sloth/phases/kubernetes/kubeconfig.py",
     "sloth/cluster/change/run.py",
 )
 

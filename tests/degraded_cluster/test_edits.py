@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from sloth.catalogue.live import Installer
+from sloth.addon_manager.installer import Installer
 from sloth.errors import KubernetesError
 from sloth.model.step import Put
 from tests.degraded_cluster.rows import CHANGING, Row
@@ -16,7 +16,7 @@ COVERS = (
     "sloth/runtime/recorded_spec.py",
     "sloth/cluster/change/spec_edit.py",
     "sloth/cluster/change/planning.py",
-    "sloth/cluster/open_change.py",
+    "sloth/cluster/change_context.py",
 )
 
 SETTINGS = "/etc/settings"

@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.artifacts.upstream import Upstream
-from sloth.contracts.delivery import deliver
-from sloth.engine.drive import run_script
-from sloth.engine.journal import NullOperationLog
+from sloth.contracts.artifact_delivery import deliver
+from sloth.engine.operation_log import NullOperationLog
+from sloth.engine.script_runner import run_script
 from sloth.errors import StepError
 from sloth.model.artifact import Artifact, Delivery, Need
 from sloth.model.step import Put, script_from_steps
@@ -21,13 +21,13 @@ from tests.degraded_cluster.world import DegradedCluster
 COVERS = (
     "sloth/runtime/artifacts.py",
     "sloth/runtime/context.py",
-    "sloth/contracts/delivery.py",
-    "sloth/engine/drive.py",
+    "sloth/contracts/artifact_delivery.py",
+    "sloth/engine/script_runner.py",
     "sloth/model/artifact.py",
     "sloth/model/command_needs.py",
-    "sloth/cluster/commands.py",
+    "sloth/cluster/command_requirements.py",
     "sloth/operations/recover/actions.py",
-    "sloth/operations/maintain/repairs.py",
+    "sloth/operations/maintenance/repairs.py",
 )
 
 BINARY = "/usr/bin/toylet"

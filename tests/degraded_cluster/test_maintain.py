@@ -6,9 +6,9 @@ from contextlib import closing
 
 import pytest
 
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.lock_file import read_lock
 from sloth.errors import KubernetesError, MachinesError
-from sloth.operations.maintain import jobs
+from sloth.operations.maintenance import jobs
 from sloth.phases import drain
 from sloth.runtime.lock_file import lock_path
 from tests.degraded_cluster import toy
@@ -17,7 +17,12 @@ from tests.degraded_cluster.world import DegradedCluster
 from tests.unit.commands import toy_state
 from tests.unit.commands.toy_update import override
 
-COVERS = ("sloth/operations/maintain", "sloth/model/maintenance.py", "sloth/model/round_state.py", "sloth/health/rounds.py")
+COVERS = (
+    "sloth/operations/maintenance",
+    "sloth/model/maintenance.py",
+    "sloth/model/maintenance_state.py",
+    "sloth/health/maintenance.py",
+)
 
 SERVERS = ["cp-1", "cp-2", "cp-3"]
 

@@ -2,19 +2,19 @@
 
 from dataclasses import replace
 
+from sloth.model.os_updates import UpdateProgress
 from sloth.model.outage import Downtime, Outages
-from sloth.model.updates import UpdateProgress
-from sloth.operations.maintain import jobs
+from sloth.operations.maintenance import jobs
 from tests.degraded_cluster import props, toy
 from tests.degraded_cluster.maintenance import open_window
 from tests.unit.commands.toy_update import override
 
 COVERS = (
-    "sloth/operations/maintain",
-    "sloth/operations/maintain/window.py",
-    "sloth/operations/maintain/jobs.py",
-    "sloth/operations/maintain/repairs.py",
-    "sloth/operations/maintain/recreate_worker.py",
+    "sloth/operations/maintenance",
+    "sloth/operations/maintenance/window.py",
+    "sloth/operations/maintenance/jobs.py",
+    "sloth/operations/maintenance/repairs.py",
+    "sloth/operations/maintenance/recreate_worker.py",
     "sloth/operations/backup/prune_unattended.py",
 )
 

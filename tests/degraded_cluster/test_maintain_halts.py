@@ -12,11 +12,11 @@ from tests.degraded_cluster.maintenance import open_window
 from tests.unit.commands.toy_update import override
 
 COVERS = (
-    "sloth/operations/maintain/window.py",
-    "sloth/operations/maintain/phase_halt.py",
-    "sloth/operations/maintain/repairs.py",
-    "sloth/phases/release.py",
-    "sloth/phases/rolling/turn.py",
+    "sloth/operations/maintenance/window.py",
+    "sloth/operations/maintenance/phase_recheck.py",
+    "sloth/operations/maintenance/repairs.py",
+    "sloth/phases/nodes/uncordon.py",
+    "sloth/phases/nodes/rolling/batch.py",
 )
 
 FIRST = {"os": ("updated", "work-1"), "patches": ("upgraded", "cp-1")}

@@ -8,8 +8,8 @@ import pytest
 
 from sloth.backup.certificate import is_successor_of
 from sloth.backup.offboarding import Offboarding, find_offboarding, with_offboarding, without_backup_step
-from sloth.backup.record import get_current_keys
-from sloth.certificates.begun_rotations import list_unfinished_rotations
+from sloth.backup.state_entries import get_current_keys
+from sloth.certificates.unfinished_rotations import list_unfinished_rotations
 from sloth.cli.offboard import action, keys
 from sloth.errors import StateError, StepError
 from sloth.model import encryption
@@ -18,7 +18,7 @@ from sloth.operations.certificates import actions
 from sloth.phases import host_setup
 from sloth.ssh.keys import generate_key_pair
 
-COVERS = ("sloth/cli/offboard", "sloth/backup/offboarding.py", "sloth/certificates/begun_rotations.py")
+COVERS = ("sloth/cli/offboard", "sloth/backup/offboarding.py", "sloth/certificates/unfinished_rotations.py")
 ANA, BOB = generate_key_pair("ana@laptop"), generate_key_pair("bob")
 LINES = f'  host:\n    authorizedKeys:\n      - "{ANA.public}"\n      - "{BOB.public}"  # stays\n'
 ROTATIONS = [f"certs rotate --{name}" for name in ("ssh-key", "ca", "service-account-key", "join-tokens", "encryption-key")]

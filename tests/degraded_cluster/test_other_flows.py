@@ -5,11 +5,16 @@ from functools import partial
 
 import pytest
 
-from sloth.gitops.rounds import reconcile_once, reconcile_repeatedly
+from sloth.gitops.reconcile_loop import reconcile_once, reconcile_repeatedly
 from tests.degraded_cluster.props import add_repository
 from tests.degraded_cluster.rows import MORE_WORKERS, OTHER_GREETING
 
-COVERS = ("sloth/operations/reconcile", "sloth/gitops/rounds.py", "sloth/cli/git.py", "sloth/operations/addons/action_upgrade.py")
+COVERS = (
+    "sloth/operations/reconcile",
+    "sloth/gitops/reconcile_loop.py",
+    "sloth/cli/gitops.py",
+    "sloth/operations/addons/version_actions.py",
+)
 
 MOVED = "203.0.113.8/32"
 

@@ -7,22 +7,22 @@ import pytest
 
 from sloth.cluster.change import spec_edit
 from sloth.errors import ConfigError, StateError
-from sloth.operations.autoscaler.waiting import require_no_unfinished_work
-from sloth.phases import zone_guard
+from sloth.operations.autoscaler.unfinished_work import require_no_unfinished_work
+from sloth.phases.nodes import zone_guard
 from sloth.phases.plan import plan_node_changes
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts, with_applied_labels
 from sloth.runtime.spec import load
 
 COVERS = (
     "sloth/cluster/change",
-    "sloth/cluster/change/goal.py",
-    "sloth/cluster/change/cancel.py",
+    "sloth/cluster/change/pending.py",
+    "sloth/cluster/change/cancel_removal.py",
     "sloth/cluster/change/progress.py",
     "sloth/cluster/change/review.py",
-    "sloth/cluster/open_change.py",
-    "sloth/model/goal.py",
-    "sloth/operations/autoscaler/waiting.py",
-    "sloth/phases/zone_guard.py",
+    "sloth/cluster/change_context.py",
+    "sloth/model/pending_change.py",
+    "sloth/operations/autoscaler/unfinished_work.py",
+    "sloth/phases/nodes/zone_guard.py",
     "sloth/operations/nodes/action_maintenance.py",
 )
 

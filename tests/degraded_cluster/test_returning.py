@@ -7,26 +7,26 @@ import pytest
 from sloth import registry
 from sloth.errors import KubernetesError
 from sloth.model.step import Ask
-from sloth.operations.certificates.phase_absent import DeferMeshKeys
-from sloth.phases.silence import build_stopped_error
+from sloth.operations.certificates.phase_unreachable_nodes import DeferMeshKeys
+from sloth.phases.unreachable import build_stopped_error
 from sloth.testing.contract import sample_cluster
 from tests.degraded_cluster import toy
 from tests.unit.commands.restore_flow import ASIDE
 from tests.unit.commands.toy_update import override
 
 COVERS = (
-    "sloth/phases/catch_up.py",
-    "sloth/phases/silence.py",
-    "sloth/phases/every_node.py",
-    "sloth/phases/revoked_guests.py",
-    "sloth/phases/upgrade_node.py",
-    "sloth/operations/backup/absent_nodes.py",
+    "sloth/phases/nodes/catch_up.py",
+    "sloth/phases/unreachable.py",
+    "sloth/phases/require_all_nodes.py",
+    "sloth/phases/mesh/revoked_access.py",
+    "sloth/phases/nodes/upgrade_node.py",
+    "sloth/operations/backup/unreachable_nodes.py",
     "sloth/operations/backup/action_restore.py",
-    "sloth/operations/certificates/phase_absent.py",
-    "sloth/operations/certificates/mesh_guests.py",
-    "sloth/model/missed.py",
+    "sloth/operations/certificates/phase_unreachable_nodes.py",
+    "sloth/operations/certificates/locked_out_peers.py",
+    "sloth/model/missed_changes.py",
     "sloth/operations/images",
-    "sloth/phases/backup_key.py",
+    "sloth/phases/backup/key.py",
 )
 
 RESTORE = "backup restore --yes"

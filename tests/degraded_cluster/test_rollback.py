@@ -6,14 +6,14 @@ from secrets import token_hex
 
 import pytest
 
-from sloth.backup.record import (
+from sloth.backup.state_entries import (
     UnfinishedRestore,
     get_current_keys,
     get_unfinished_restore,
     is_unchecked_import,
     with_unfinished_restore,
 )
-from sloth.model import missed
+from sloth.model import missed_changes
 from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.model.step import Do
@@ -25,12 +25,12 @@ from tests.degraded_cluster.world import AT_HOME
 from tests.unit.commands import toy_api
 
 COVERS = (
-    "sloth/operations/state/later_keys.py",
+    "sloth/operations/state/rollback_keys.py",
     "sloth/operations/state/actions.py",
-    "sloth/cluster/imported.py",
+    "sloth/cluster/imported_state.py",
     "sloth/cluster/refresh",
-    "sloth/phases/unknown_keys.py",
-    "sloth/phases/mesh_key.py",
+    "sloth/phases/unknown_encryption_keys.py",
+    "sloth/phases/mesh/key.py",
     "sloth/operations/certificates/actions.py",
 )
 
@@ -192,7 +192,7 @@ def test_silent_worker_gets_the_upgrade_when_it_returns(world):
     upgrade_unrecorded(world, world.living().keys() - {"work-1"})
     world.off.add("work-1")
     world.must("state refresh")
-    assert missed.UPGRADE in world.state.load().node("work-1").missed
+    assert missed_changes.UPGRADE in world.state.load().node("work-1").missed
     world.bring_back()
     world.edit(toy.OLD, toy.NEW)
     world.must("up --yes")

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.change.server_move import check_server_move
-from sloth.cluster.change.turns import Batch
+from sloth.cluster.change.batches import Batch
+from sloth.cluster.change.control_plane_move import check_server_move
 from sloth.errors import ConfigError
 from sloth.kube import Client
 from sloth.model.options import Options
@@ -19,13 +19,13 @@ from tests.degraded_cluster.test_pending_change_kills import IS_LONG, list_machi
 from tests.degraded_cluster.world import DegradedCluster, build
 
 COVERS = (
-    "sloth/cluster/change/server_move.py",
-    "sloth/phases/server_move.py",
-    "sloth/phases/old_nodes.py",
-    "sloth/phases/pool_volumes.py",
-    "sloth/phases/remove_nodes.py",
-    "sloth/cluster/replace.py",
-    "sloth/operations/recover/move.py",
+    "sloth/cluster/change/control_plane_move.py",
+    "sloth/phases/nodes/server_move.py",
+    "sloth/phases/nodes/old_nodes.py",
+    "sloth/phases/volumes/pool_volumes.py",
+    "sloth/phases/nodes/remove.py",
+    "sloth/cluster/replace_guard.py",
+    "sloth/operations/recover/unfinished_move.py",
 )
 
 pytestmark = pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")

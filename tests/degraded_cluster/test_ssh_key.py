@@ -16,9 +16,9 @@ from tests.degraded_cluster.test_returning import RESTORE, ROTATE_SSH_KEY, asser
 from tests.degraded_cluster.world import AT_HOME
 
 COVERS = (
-    "sloth/phases/current_ssh_key.py",
+    "sloth/phases/machines/current_ssh_key.py",
     "sloth/phases/ssh_key.py",
-    "sloth/operations/state/later_keys.py",
+    "sloth/operations/state/rollback_keys.py",
     "sloth/state/ssh_keys.py",
     "sloth/runtime/logins.py",
 )

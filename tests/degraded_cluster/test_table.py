@@ -11,20 +11,20 @@ import pytest
 import typer.main
 
 from sloth.cli.main import app
-from sloth.state.places import open_state_store
+from sloth.state.backends import open_state_store
 from tests.cli.test_unfinished import list_commands, split
 from tests.degraded_cluster.rows import READING, ROWS, WITHOUT_ROW
 
 COVERS = (
-    "sloth/phases/silence.py",
-    "sloth/phases/every_node.py",
-    "sloth/phases/catch_up.py",
-    "sloth/phases/looks.py",
-    "sloth/phases/server.py",
-    "sloth/runtime/silent_ending.py",
-    "sloth/runtime/left_out.py",
-    "sloth/runtime/destructive.py",
-    "sloth/runtime/first_change.py",
+    "sloth/phases/unreachable.py",
+    "sloth/phases/require_all_nodes.py",
+    "sloth/phases/nodes/catch_up.py",
+    "sloth/phases/discovery.py",
+    "sloth/phases/find_server.py",
+    "sloth/runtime/skipped_nodes.py",
+    "sloth/runtime/stopped_nodes.py",
+    "sloth/runtime/destructive_commands.py",
+    "sloth/runtime/partial_dry_run.py",
 )
 
 # Situation -> the node that is away, and how it comes about.

@@ -5,7 +5,7 @@ import pytest
 from tests.degraded_cluster import toy
 
 COVERS = (
-    "sloth/operations/certificates/phase_token_key.py",
+    "sloth/operations/certificates/phase_service_account_key.py",
     "sloth/operations/certificates/phase_await_servers.py",
     "sloth/certificates/token_keys.py",
     "sloth/certificates/token_renewal.py",

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.kube import Client
-from sloth.runtime.prompts import TerminalUser
-from sloth.runtime.spec_place import remember_spec_location
+from sloth.runtime.spec_location import remember_spec_location
+from sloth.runtime.terminal_user import TerminalUser
 from tests.degraded_cluster import props
 from tests.degraded_cluster.world import DegradedCluster, build
 from tests.screen import run_on_screen
@@ -15,8 +15,8 @@ from tests.screen import run_on_screen
 COVERS = (
     "sloth/runtime/waivers.py",
     "sloth/runtime/confirmation.py",
-    "sloth/runtime/second_spec.py",
-    "sloth/cluster/consent.py",
+    "sloth/runtime/spec_conflicts.py",
+    "sloth/cluster/data_loss_consent.py",
     "sloth/model/waiver.py",
 )
 

@@ -11,7 +11,7 @@ import re
 from sloth.certificates.token_keys import TokenKeys
 from sloth.mesh import guests
 from sloth.model.step import Ask, Do, Put, Wait
-from sloth.operations.certificates.authority import derive_public_key
+from sloth.operations.certificates.generate_keys import derive_public_key
 from tests.unit.commands import restore_flow, toy, toy_nodes
 from tests.unit.commands.restore_flow import API, DATA, MEMBER, UNPACKED, Saving
 

@@ -18,16 +18,16 @@ import typer.main
 import typer.testing
 
 from sloth import registry
-from sloth.backup.record import with_keys
+from sloth.backup.state_entries import with_keys
 from sloth.cli.main import app
 from sloth.clouds import public_address
 from sloth.errors import ConnectError
 from sloth.model.plan import MachineRequest
 from sloth.runtime import api_access, api_transport, direct_route
-from sloth.ssh import download, route
+from sloth.ssh import api_tunnel, download
 from sloth.ssh import session as ssh
 from sloth.ssh.keys import parse_private_key, strip_key_comment
-from sloth.ssh.silent import UnreachableNodes
+from sloth.ssh.unreachable import UnreachableNodes
 from sloth.testing import FakeMachines
 from sloth.testing.host import Unexpected
 from tests.degraded_cluster import toy
@@ -228,7 +228,7 @@ class DegradedCluster(World):
         monkeypatch.setattr(download, "download_file", self._fetch)
         monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: self.api)
         monkeypatch.setattr(api_access, "parse_kubeconfig", self.api.connection_in)
-        monkeypatch.setattr(route, "SshRoute", self.api.route)
+        monkeypatch.setattr(api_tunnel, "SshRoute", self.api.route)
         monkeypatch.setattr(direct_route, "DirectFirstRoute", lambda *_: None)
         monkeypatch.setattr(os, "fsync", lambda _descriptor: None)  # no test here cuts the power
         monkeypatch.setattr(public_address, "ask", lambda *_: self.machines.operator)

@@ -6,8 +6,8 @@ from dataclasses import replace
 from functools import cache
 from shlex import quote
 
-from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
-from sloth.backup.way_back import RollbackPoint, with_rollback_point
+from sloth.backup.rollback import RollbackPoint, with_rollback_point
+from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
 from sloth.model.step import Do, Put
 from tests.tools import missing, require
 from tests.unit.distributions.kubeadm import clusters as kubeadm

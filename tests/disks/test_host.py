@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.model.spec import AddonSpec
-from sloth.node_setup.disks import SCRIPT
-from sloth.node_setup.inventory import LIST, restore_host_step
-from sloth.phases.host_use import build_host_ownership_query
-from sloth.phases.inventory import build_prepare_inventory_steps
+from sloth.node_setup.data_disks import SCRIPT
+from sloth.node_setup.host_inventory import LIST, restore_host_step
+from sloth.phases.host_ownership import build_host_ownership_query
+from sloth.phases.hosts.inventory import build_prepare_inventory_steps
 from sloth.phases.prepare import build_prepare_scripts
 from sloth.testing.script import rehearse
 from tests.disks.box import Box

@@ -10,9 +10,9 @@ from sloth.cluster.down_action import take_down
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.config.rules import clouds
+from sloth.dns.zone import OctoDns
 from sloth.errors import SlothError
-from sloth.model.names import NamePlan
-from sloth.names.zone import OctoDns
+from sloth.model.dns_records import NamePlan
 from sloth.operations.backup.action_restore import restore_backup
 from tests.dns.servers import KEY, ZONE, free_port
 from tests.unit.commands.restore_flow import standing

@@ -15,7 +15,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from sloth.cluster.commands import PLAN
+from sloth.cluster.command_requirements import PLAN
 from sloth.model.artifact import Delivery
 from tests.clouds.fakes.rest import endpoints
 from tests.e2e.cluster import Bed, docker

@@ -15,13 +15,13 @@ import subprocess
 from pathlib import Path
 
 from sloth import registry
-from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.entries import dump_index, parse_index, to_index_entry
-from sloth.artifacts.layout import Variant
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.selection import list_default_addons
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.build_from_source.go_builder import GoBuilder
+from sloth.artifacts.index_format import dump_index, parse_index, to_index_entry
 from sloth.artifacts.mirror import INDEX
-from sloth.artifacts.store import Store
-from sloth.catalogue.choice import list_default_addons
-from sloth.catalogue.folder import load_addon
+from sloth.artifacts.mirror_layout import Variant
 from sloth.files.paths import cache_dir
 from sloth.model.artifact import Artifact, Need
 from sloth.runtime.artifacts import source_dirs

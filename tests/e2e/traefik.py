@@ -8,12 +8,12 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from sloth.artifacts.entries import dump_index, parse_unknown_fields
-from sloth.artifacts.layout import Variant
+from sloth.addon_manager.definition import load_addon
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.index_format import dump_index, parse_unknown_fields
 from sloth.artifacts.mirror import INDEX, Mirror
-from sloth.artifacts.oci import open_replacement, write_image
-from sloth.artifacts.store import Store
-from sloth.catalogue.folder import load_addon
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.oci_archive import open_replacement, write_image
 from sloth.files.paths import cache_dir
 from tests import release_files, tools
 

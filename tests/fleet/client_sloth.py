@@ -7,10 +7,10 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from sloth.engine.bus import EventBus
-from sloth.engine.drive import run_script
+from sloth.engine.event_bus import EventBus
 from sloth.engine.fan_out import fan_out
-from sloth.engine.journal import Journal
+from sloth.engine.operation_log import Journal
+from sloth.engine.script_runner import run_script
 from sloth.engine.stop import Stop
 from sloth.model.event import Event
 from sloth.model.node import Login

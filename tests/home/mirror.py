@@ -4,11 +4,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
-from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.layout import Variant
+from sloth.addon_manager.definition import load_addon
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.build_from_source.go_builder import GoBuilder
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.store import Store
-from sloth.catalogue.folder import load_addon
+from sloth.artifacts.mirror_layout import Variant
 from sloth.files.paths import cache_dir
 from sloth.model.artifact import Need
 from tests import release_files

@@ -9,8 +9,8 @@ import time
 import pytest
 
 from sloth import registry
-from sloth.artifacts.build_from_source import debian
-from sloth.artifacts.ensure import ensure_artifacts
+from sloth.artifacts.build_from_source import debian_layer
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.files.paths import cache_dir
 from sloth.runtime.artifacts import source_dirs
 from tests import tools
@@ -94,6 +94,6 @@ def test_a_program_of_the_nodes_starts(qemu, built, name):
 def test_the_packages_of_kube_proxys_image_find_their_libraries(qemu, tmp_path):
     """The other programs open a netfilter socket first, which qemu-user does not have."""
     with tools.debian_apt():  # Ubuntu's main archive has no packages for arm64
-        debian.write_layer(tmp_path / "layer.tar", NEEDS["kube-proxy"].packages, arch="arm64")
+        debian_layer.write_layer(tmp_path / "layer.tar", NEEDS["kube-proxy"].packages, arch="arm64")
     output("tar", "-xf", "layer.tar", cwd=tmp_path)
     assert output(qemu, "-L", tmp_path, tmp_path / "usr/sbin/iptables-legacy", "--version").startswith("iptables v")

@@ -10,7 +10,7 @@ from sloth import registry
 from sloth.files.paths import cache_dir
 from sloth.model.node import Machine
 from sloth.operations.autoscaler import worker
-from sloth.operations.autoscaler.messages import get_message_class
+from sloth.operations.autoscaler.grpc_messages import get_message_class
 from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds.fakes import aws, hcloud
 from tests.clouds.runs.bed import CREDENTIALS, STRANGERS

@@ -9,8 +9,8 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 import yaml
 
-from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.store import Store
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.build_from_source.go_builder import GoBuilder
 from sloth.files.paths import cache_dir
 from tests.e2e.cloud_bed import Lab
 from tests.providers.namespace import loopback_only

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from sloth import __version__
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.kube import Client
 from sloth.runtime.api_access import parse_kubeconfig
 from sloth.testing import FakeMachines

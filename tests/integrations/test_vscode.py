@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from tests import tools
 from tests.tools import conda
 from tools.release import facts, vscode

@@ -15,7 +15,7 @@ from sloth.cli.entry import run
 from sloth.cluster import up_action
 from sloth.errors import NotWorking
 from sloth.model.volume import Volume
-from sloth.phases import volume_guard
+from sloth.phases.volumes import guard
 from tests.unit.commands.world import World
 
 
@@ -34,7 +34,7 @@ if __name__ == "__main__":
         world.refused.update((folder / "refused").read_text().split())
     if (folder / "volume").exists():
         volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=((folder / "volume").read_text(),))
-        volume_guard.list_volumes = lambda *_, **__: [volume]
+        guard.list_volumes = lambda *_, **__: [volume]
     if (folder / "broken").exists():
         describe, error = up_action.describe_result, NotWorking("addons/not-ready", "shop is not ready", hint="sloth status")
         up_action.describe_result = lambda *given: replace(describe(*given), failure=error, reports_failure=True, exit=error.exit)

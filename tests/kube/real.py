@@ -16,7 +16,7 @@ from pathlib import Path
 from sloth import registry
 from sloth.errors import ConnectError
 from sloth.kube import ApiError, Client, Connection
-from sloth.kube.calls import request_response
+from sloth.kube.generator_calls import request_response
 from sloth.kube.retry import Policy
 from sloth.kube.wire import Request
 from sloth.model.secret import Secret
@@ -40,8 +40,8 @@ ANYBODY = {
 
 def built_server(minor: str) -> Path:
     """The image archive of that minor's API server, built once on each machine."""
-    from sloth.artifacts.build_from_source.source import GoBuilder
-    from sloth.artifacts.store import Store
+    from sloth.artifacts.blob_store import Store
+    from sloth.artifacts.build_from_source.go_builder import GoBuilder
     from sloth.runtime.artifacts import source_dirs
 
     kubeadm = registry.distribution("kubeadm")

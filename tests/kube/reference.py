@@ -23,10 +23,10 @@ from sloth.kube.applying.proposal import Proposal
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation, Oidc
 from sloth.kube.faults import ApiError
 from sloth.kube.informer_async import AsyncSubscription
+from sloth.kube.informer_store import Store, Subscription
 from sloth.kube.pool import Clients
 from sloth.kube.resource import Resource
 from sloth.kube.retry import Policy
-from sloth.kube.store import Store, Subscription
 from sloth.kube.streams.process import Done, Process
 from sloth.kube.streams.process_async import AsyncProcess
 from sloth.kube.streams.tunnel import AsyncTunnel, Tunnel

@@ -9,7 +9,7 @@ import yaml
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.testing.kube import Fault
 from tests.kube.command import command
 from tests.kube.test_contract import config

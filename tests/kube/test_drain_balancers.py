@@ -15,7 +15,7 @@ from sloth.kube.workloads.balancer_targets import get_exclusion_label
 from sloth.kube.workloads.drain_rules import Rules, silent
 from sloth.kube.workloads.triage import Allow
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL, TO_BE_DELETED
-from sloth.node_setup.kubectl.cordon import uncordon_step
+from sloth.node_setup.kubectl.uncordon import uncordon_step
 from sloth.operations.autoscaler.phase_keep import undo_autoscaler_cordon
 from sloth.phases.drain import build_drain_rules, drain_nodes
 from tests.kube.real import RealKube
@@ -26,7 +26,7 @@ COVERS = (
     "sloth/kube/_async/balancers.py",
     "sloth/kube/_async/drain.py",
     "sloth/kube/workloads/balancer_targets.py",
-    "sloth/node_setup/kubectl/cordon.py",
+    "sloth/node_setup/kubectl/uncordon.py",
 )
 
 A, B, C = NODES = ("target-a", "target-b", "target-c")

@@ -9,7 +9,7 @@ import json
 import pytest
 
 from sloth.kube import ApiError
-from sloth.kube.shape import build_custom_merge_schema, get_builtin_merge_schema
+from sloth.kube.merge_schema import build_custom_merge_schema, get_builtin_merge_schema
 from tests.kube.test_contract import deployment
 from tests.merging import TARGET, packed
 

@@ -5,12 +5,12 @@ from functools import partial
 
 import pytest
 
-from sloth.cluster.release import delete_cloud_resources, find_cloud_resources
+from sloth.cluster.controller_resources import delete_cloud_resources, find_cloud_resources
 from sloth.kube import ApiError, Client
 from tests.kube.addons.test_bundled import definition
 from tests.kube.real import RealKube
 
-COVERS = ("sloth/cluster/release.py",)
+COVERS = ("sloth/cluster/controller_resources.py",)
 
 DRIVERS = ("csi.hetzner.cloud",)
 CLEANUP = "service.kubernetes.io/load-balancer-cleanup"

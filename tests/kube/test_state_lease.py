@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sloth.kube import Client
-from sloth.model.limits import override_timeout_factor
+from sloth.model.timeout_factor import override_timeout_factor
 from tests.unit.commands.test_state_script import caller, make_node, run_on
 
 pytestmark = pytest.mark.kube

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sloth.kube.informer_store import Store, Subscription
 from sloth.kube.resource import format_object_key
-from sloth.kube.store import Store, Subscription
 from sloth.kube.watch import Event
 
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import ConnectError
-from sloth.kube.builtin import BUILTIN
+from sloth.kube.builtin_kinds import BUILTIN
 from sloth.kube.faults import ApiError, build_error_from_status
 from sloth.kube.resource import format_object_key
 from sloth.kube.retry import Policy

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from sloth.cli.kube.kubectl_words import move_subcommand_first
+from sloth.cli.kube.kubectl_differences import move_subcommand_first
 from sloth.kube.connection import Connection
 from sloth.kube.label_selectors import matches_selector
 from sloth.model.secret import Secret
@@ -14,7 +14,7 @@ from tests.kube.command import command
 from tests.kube.test_contract import config, deployment
 from tests.kube.verbs import parsers
 
-COVERS = ("sloth/cli/kube/kubectl_words.py",)
+COVERS = ("sloth/cli/kube/kubectl_differences.py",)
 
 
 @pytest.mark.parametrize(

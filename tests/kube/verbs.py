@@ -3,8 +3,8 @@
 from functools import cache
 
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.lookup import load_subcommand_modules
 from sloth.cli.kube.parser import Parser
+from sloth.cli.kube.subcommand_lookup import load_subcommand_modules
 
 
 @cache

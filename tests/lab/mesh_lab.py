@@ -28,7 +28,7 @@ from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec, PoolSpec
 from sloth.model.step import Result, Step
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import Mesh
+from sloth.phases.mesh.configure import Mesh
 from sloth.phases.plan import plan_node_changes
 from tests.fakes.state import MemoryState
 

@@ -9,17 +9,17 @@ import pytest
 
 from sloth.cluster.login_phases import machine_phases
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_dry_run
+from sloth.engine.dry_run import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.errors import StepError
 from sloth.model.command_needs import Command
 from sloth.model.options import Options
-from sloth.node_setup.inventory import UNINSTALL
+from sloth.node_setup.host_inventory import UNINSTALL
 from sloth.operations.health.phase_drift import HostSetupDrift
 from sloth.phases import host_setup
 from sloth.phases.host_setup import SetUpMembers, SetUpNewHosts
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import Mesh
+from sloth.phases.mesh.configure import Mesh
 from sloth.phases.prepare import Prepare
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load

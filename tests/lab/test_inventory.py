@@ -13,18 +13,18 @@ from sloth.errors import StepError
 from sloth.k3s_family.clean import build_reset_step, render_stop_script
 from sloth.k3s_family.restore import stop_and_move_data_aside
 from sloth.mesh.layout import SHARED
-from sloth.mesh.tailscale import host as tailscale
+from sloth.mesh.tailscale import node_steps as tailscale
 from sloth.model.phase import Each
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, script_from_steps
 from sloth.model.volume import Volume
-from sloth.node_setup.inventory import LIST, PUT_BACK, SET_ASIDE, UNINSTALL
+from sloth.node_setup.file_templates import HOSTING
+from sloth.node_setup.host_inventory import LIST, PUT_BACK, SET_ASIDE, UNINSTALL
+from sloth.node_setup.network_cleanup import sweep_network
 from sloth.node_setup.packages import BEGUN, install_packages
-from sloth.node_setup.sweep import sweep_network
-from sloth.node_setup.text import HOSTING
-from sloth.phases.clean import CleanHosts
+from sloth.phases.hosts.uninstall import CleanHosts
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import Mesh
+from sloth.phases.mesh.configure import Mesh
 from sloth.phases.prepare import Prepare
 from tests.lab import lived_in, mesh_lab
 from tests.lab.mesh_lab import Bare, Lab, LogIn, eventually

@@ -8,10 +8,10 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from sloth.mesh.trusted import SCRIPT, UNIT
-from sloth.node_setup.inventory import UNINSTALL
+from sloth.mesh.trusted_networks import SCRIPT, UNIT
+from sloth.node_setup.host_inventory import UNINSTALL
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import Mesh
+from sloth.phases.mesh.configure import Mesh
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker, eventually
 
 pytestmark = pytest.mark.lab

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.mesh import guests
 from sloth.model.node import Login
-from sloth.node_setup.network import pod_network_steps
+from sloth.node_setup.pod_network import pod_network_steps
 from tests.lab.mesh_lab import Lab, eventually
 
 pytestmark = pytest.mark.lab

@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.errors import StepError
+from sloth.model.os_updates import Updates
 from sloth.model.phase import Each
 from sloth.model.step import script_from_steps
-from sloth.model.updates import Updates
-from sloth.node_setup.updates import (
+from sloth.node_setup.os_updates import (
     REFRESHED,
     UNIT,
     build_updates_query,

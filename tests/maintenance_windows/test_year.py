@@ -6,7 +6,7 @@ import pytest
 
 from tests.maintenance_windows.faults import SHAPES, build_world, start_upkeep
 
-COVERS = ("sloth/operations/maintain/window.py", "sloth/operations/maintain/phase_halt.py")
+COVERS = ("sloth/operations/maintenance/window.py", "sloth/operations/maintenance/phase_recheck.py")
 
 
 def age_certificates(world):

@@ -14,11 +14,11 @@ from sloth.model.phase import Phase, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Result, Step
 from sloth.phases import inspect
-from sloth.phases.new_host import Verdict
-from sloth.phases.tools import Tools
+from sloth.phases.dependencies import Tools
+from sloth.phases.hosts.preflight import Verdict
 from sloth.runtime import artifacts
 from sloth.ssh.session import SshSession
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 
 # Besides the first ones, which lead up to the inspection.
 _KEPT = ("Dns", "RemoveNodes", "Mesh", "Guests", "CloseInvitations")

@@ -6,13 +6,13 @@ import io
 import tarfile
 from pathlib import Path
 
-from sloth.mesh.link_names import render_server_blocks
+from sloth.mesh.link_dns import render_server_blocks
 from sloth.mesh.links import list_active_links
 from sloth.mesh.links_export import build_export
 from sloth.model.cluster import Cluster
-from sloth.node_setup.text import HOSTING
-from sloth.phases.links import ReadLinks, SetUpLinksAndClients
-from sloth.phases.mesh import Mesh
+from sloth.node_setup.file_templates import HOSTING
+from sloth.phases.cluster_links import ReadLinks, SetUpLinksAndClients
+from sloth.phases.mesh.configure import Mesh
 from tests import tools
 from tests.mesh.lab import Host, Lab, Site
 from tests.mirrored import newest

@@ -18,13 +18,12 @@ from shlex import quote
 from typing import Any
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_dry_run
+from sloth.engine.dry_run import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.engine.shell import parse_batch_output, render_batch
-from sloth.mesh.host import SCRIPT
 from sloth.mesh.layout import OWN, layout_of
+from sloth.mesh.node_steps import SCRIPT
 from sloth.model.cluster import Cluster
-from sloth.model.limits import stretched
 from sloth.model.node import Lease, Login, Machine, Node
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
@@ -32,8 +31,9 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec, PoolSpec
 from sloth.model.step import Result, Step
+from sloth.model.timeout_factor import stretched
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import Mesh
+from sloth.phases.mesh.configure import Mesh
 from tests import tools
 from tests.fakes.state import MemoryState
 from tests.lab.mesh_lab import Bare, LogIn

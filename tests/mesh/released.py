@@ -10,8 +10,8 @@ from types import ModuleType, SimpleNamespace
 
 import pytest
 
-from sloth.mesh.host import SCRIPT, UNIT
 from sloth.mesh.layout import OWN, SHARED
+from sloth.mesh.node_steps import SCRIPT, UNIT
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Step
@@ -33,7 +33,7 @@ def pod_network_steps(node: Node, cluster: Cluster, commit: str) -> list[Step]:
         return re.sub("@([A-Z_]+)@", lambda found: values[found[1]], _file(commit, f"sloth/node_setup/files/{name}"))
 
     old = ModuleType(f"network_{commit}")
-    exec(_file(commit, "sloth/node_setup/network.py"), vars(old))
+    exec(_file(commit, "sloth/node_setup/pod_network.py"), vars(old))
     vars(old)["HOSTING"] = SimpleNamespace(text=render)
     return old.pod_network_steps(node, cluster)
 

@@ -9,10 +9,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from sloth.artifacts.ensure import ensure_artifacts
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.files.paths import cache_dir
 from sloth.mesh.tailscale import release
-from sloth.mesh.tailscale.host import build_required_policy
+from sloth.mesh.tailscale.node_steps import build_required_policy
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.secret import Reference, Secret

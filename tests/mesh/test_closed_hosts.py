@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.node_setup.network import pod_network_steps
+from sloth.node_setup.pod_network import pod_network_steps
 from tests.mesh.firewalls import start_firewalld, unpack_firewalls
 from tests.mesh.lab import Lab, install, until
 

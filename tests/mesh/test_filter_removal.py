@@ -8,11 +8,11 @@ import pytest
 from sloth.engine.shell import parse_batch_output, render_batch
 from sloth.model.step import Ask
 from sloth.node_setup.migrations.early_filter import EARLY_FILTER
-from sloth.node_setup.network import pod_network_steps
-from sloth.node_setup.sweep import sweep_network
+from sloth.node_setup.network_cleanup import sweep_network
+from sloth.node_setup.pod_network import pod_network_steps
 from sloth.operations.scan.nodes import evaluate_node_results
 from sloth.phases.host_requirements import list_firewall_warnings
-from sloth.security.probe import build_probe_script
+from sloth.security.node_probe import build_probe_script
 from tests.mesh import ebpf_programs, released, test_closed_hosts
 from tests.mesh.test_closed_hosts import POD, PUBLISHED, SCRIPT, list_reached, with_network
 

@@ -6,8 +6,8 @@ from shlex import join
 
 import pytest
 
-from sloth.mesh.host import WATCHER, stop_mesh
 from sloth.mesh.layout import OWN
+from sloth.mesh.node_steps import WATCHER, stop_mesh
 from tests.mesh.lab import Lab, install, until
 from tests.mesh.scenes import public, talk
 

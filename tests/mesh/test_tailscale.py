@@ -8,12 +8,12 @@ import pytest
 
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.health.mesh import check_mesh, list_pair_rows
-from sloth.mesh.tailscale.host import HOST_PATHS, SCRIPT, build_required_policy
+from sloth.mesh.tailscale.node_steps import HOST_PATHS, SCRIPT, build_required_policy
 from sloth.model.secret import Reference, Secret
 from sloth.operations.autoscaler.phase_join import UpdatePeers
 from sloth.operations.mesh.phases import CheckPairs, QueryPeers
-from sloth.phases.clean import CleanHosts
 from sloth.phases.health_probe import build_health_view
+from sloth.phases.hosts.uninstall import CleanHosts
 from tests.lab.mesh_lab import Bare
 from tests.mesh.lab import install, until
 from tests.mesh.tailnet import Tailnet

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from sloth.mesh.trusted import HOST_PATHS, SETTINGS, UNIT
-from sloth.node_setup.inventory import UNINSTALL
-from sloth.node_setup.network import pod_network_steps
+from sloth.mesh.trusted_networks import HOST_PATHS, SETTINGS, UNIT
+from sloth.node_setup.host_inventory import UNINSTALL
+from sloth.node_setup.pod_network import pod_network_steps
 from sloth.security.exposure import check_trusted_networks
-from sloth.security.probe import build_probe_script, parse_probe_output
+from sloth.security.node_probe import build_probe_script, parse_probe_output
 from tests.mesh.lab import Lab, install, until
 from tests.mesh.traffic import Traffic
 from tests.mesh.trusted import TRUSTED, await_direct, is_direct, measure_way, plug_hosts

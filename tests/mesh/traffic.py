@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from shlex import join
 
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 from tests.mesh.lab import PATIENCE, Host, until
 
 RATE = 20  # pings a second

@@ -17,16 +17,16 @@ import pytest
 
 from sloth import registry
 from sloth.backup.catalogue import choose_backup
-from sloth.backup.record import with_keys
 from sloth.backup.scripts import RUN, Origin, program
+from sloth.backup.state_entries import with_keys
 from sloth.backup.timer import OWN
 from sloth.kube import Client
 from sloth.kube.wire import Request
-from sloth.operations.backup.namespace import action, saved
+from sloth.operations.backup.namespace import action, saved_namespace
 from sloth.operations.backup.snapshot import reader
 from sloth.operations.backup.snapshot.objects import Snapshot
 from sloth.runtime import api_transport
-from sloth.ssh import dialogue
+from sloth.ssh import interactive_script
 from tests.cli.conftest import envelope, sloth  # noqa: F401
 from tests.cli.volumes.conftest import HOSTNAME, run_shell
 from tests.kube.addons.toy import Session
@@ -164,7 +164,7 @@ def shop(kube, world, sloth, monkeypatch, tmp_path):  # noqa: F811
             def open(self, _kubeconfig, _endpoints, dry_run=False, **_):
                 return Session(kube.connection, dry_run)
 
-        class Connector(dialogue.Connector):
+        class Connector(interactive_script.Connector):
             def connect(self, login):
                 server = Server(tmp_path, path=str(kube.folder))
                 stack.callback(server.close)
@@ -176,8 +176,8 @@ def shop(kube, world, sloth, monkeypatch, tmp_path):  # noqa: F811
         ]
         monkeypatch.setattr(restore_flow, "HANDLERS", [*handlers, *restore_flow.HANDLERS])
         monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: Transport())
-        monkeypatch.setattr(dialogue, "Connector", Connector)
-        monkeypatch.setattr(dialogue, "with_accepted_user", lambda login, _wire: replace(login, sudo=False))
+        monkeypatch.setattr(interactive_script, "Connector", Connector)
+        monkeypatch.setattr(interactive_script, "with_accepted_user", lambda login, _wire: replace(login, sudo=False))
         monkeypatch.setattr(reader, "RUN", str(made.reading))
         world.spec.write_text(f"{world.spec.read_text()}  backup: {{schedule: never, to: 'file://{made.place}'}}\n")
         assert sloth("up").exit_code == 0
@@ -209,11 +209,13 @@ def back_up(shop, monkeypatch):
     def make():
         name = shop.back_up()
         snapshot = Snapshot(shop.list_keys(), start=lambda: None, get=lambda path: shop.client.send(Request("GET", path)).body)
-        found = saved._read_namespace(snapshot, None, shop.name, {}, is_named=True)
+        found = saved_namespace._read_namespace(snapshot, None, shop.name, {}, is_named=True)
 
         def find(context, place, _namespace, backup, **_):
             shop.asked_for = backup
-            return saved.SavedNamespace(**{**vars(found), "manifest": choose_backup(place, "shop", context.record, name)})
+            return saved_namespace.SavedNamespace(
+                **{**vars(found), "manifest": choose_backup(place, "shop", context.record, name)}
+            )
 
         monkeypatch.setattr(action, "find_namespace", find)
         return name

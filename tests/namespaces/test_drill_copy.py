@@ -4,11 +4,11 @@ import pytest
 
 from sloth.errors import CredentialsError, MachinesError
 from sloth.kube import ApiError
-from sloth.operations.backup.drill import confine
-from sloth.operations.backup.drill.confine import ConfinePods
-from sloth.operations.backup.drill.copy_spec import LEASE_NAMESPACE
-from sloth.operations.backup.drill.escapes import POLICY, explain_escape_risk
-from sloth.operations.backup.drill.login import create_token
+from sloth.operations.backup.drill import confine_pods
+from sloth.operations.backup.drill.confine_pods import ConfinePods
+from sloth.operations.backup.drill.drill_spec import LEASE_NAMESPACE
+from sloth.operations.backup.drill.escape_policy import POLICY, explain_escape_risk
+from sloth.operations.backup.drill.kubeconfig import create_token
 from tests.kube.workloads.conftest import eventually
 from tests.namespaces.objects import CLAIM, POD, owned_by
 
@@ -103,8 +103,8 @@ def test_pods_that_could_leave_are_refused_or_deleted_and_named_before_any_is_sc
 @pytest.mark.parametrize("fault", ["no policy", "early pod"])
 def test_nothing_is_scheduled_without_the_confinement(copy, monkeypatch, fault):
     if fault == "no policy":
-        monkeypatch.setattr(confine, "build_policy", lambda _claims: [])
-        monkeypatch.setattr(confine, "_POLICY_TIMEOUT", 0)
+        monkeypatch.setattr(confine_pods, "build_policy", lambda _claims: [])
+        monkeypatch.setattr(confine_pods, "_POLICY_TIMEOUT", 0)
     else:
         copy.create("Pod", "early", spec={**POD, "nodeName": NODE})
     with pytest.raises(MachinesError) as refusal:

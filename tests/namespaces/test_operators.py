@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.operations.backup.namespace import with_status, write
+from sloth.operations.backup.namespace import custom_resource_status, write_objects
 from sloth.operations.backup.namespace.manifests import RESTORE_VERSION
 from tests.namespaces.objects import JOB, POD, WORKLOAD, bind_claim, define_databases, owned_by
 
@@ -42,9 +42,9 @@ def test_an_object_never_exists_without_its_status_and_its_definition_ends_as_it
     assert f"  {databases}\n" in sloth("backup", "restore", "--namespace", shop.name, "--dry-run").output
     if step:
         with monkeypatch.context() as patch:
-            patch.setattr(write if step == "create_with_status" else with_status, step, die)
+            patch.setattr(write_objects if step == "create_with_status" else custom_resource_status, step, die)
             if step == "create_with_status":  # kill -9 runs no `finally`
-                patch.setattr(with_status, "remove_temporary_versions", die)
+                patch.setattr(custom_resource_status, "remove_temporary_versions", die)
             assert sloth("backup", "restore", "--namespace", shop.name, "--yes").exit_code == 9
         assert read_definition(shop, databases) != before
 
@@ -67,7 +67,7 @@ def test_a_kind_with_a_conversion_webhook_needs_consent(shop, back_up, restore, 
     restore(error="backup/data-loss")
     assert shop.names(databases) == []
     with monkeypatch.context() as patch:
-        patch.setattr(write, "_write_status", die)
+        patch.setattr(write_objects, "_write_status", die)
         assert sloth("backup", "restore", "--namespace", shop.name, "--allow-data-loss").exit_code == 9
     restore()
     assert shop.get(databases, "orders")["status"] == {"bootstrapped": True}

@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from sloth import registry
 from sloth.backup.cluster_keys import PUBLISHED_AUTHORITIES, read_snapshot_key_entries
 from sloth.k3s_family.distribution import K3sFamily
-from sloth.operations.backup.snapshot import programs, reader
+from sloth.operations.backup.snapshot import binaries, reader
 from sloth.operations.backup.snapshot.objects import Snapshot
 from tests.kube.workloads.conftest import eventually
 from tests.mirrored import newest
@@ -46,7 +46,7 @@ def list_readers(folder):
 def take_programs_from_mirror(shop, monkeypatch):
     def find(name):
         member = f"usr/local/bin/{name}" if name in ("etcd", "kube-apiserver") else ""
-        return programs.Program(name, newest(name, shop.kube.mirror), member)
+        return binaries.Program(name, newest(name, shop.kube.mirror), member)
 
     monkeypatch.setattr(reader, "fetch_programs", lambda _context, _manifest, names, _architecture: map(find, names))
 
@@ -200,7 +200,7 @@ def test_a_server_of_k3s_is_sent_an_api_server_and_the_keys_from_the_snapshot(sh
 KILLED = """
 import os, sys
 from sloth.operations.backup.snapshot.reader import write_script
-from sloth.ssh.dialogue import start_here
+from sloth.ssh.interactive_script import start_here
 
 root, archive, digest = sys.argv[1:]
 with start_here(write_script(root, (":", ":"), (":", ":"))) as dialogue:

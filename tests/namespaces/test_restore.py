@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.kube import Client
-from sloth.operations.backup.namespace import action, write
+from sloth.operations.backup.namespace import action, write_objects
 from sloth.operations.backup.namespace.manifests import UNFINISHED
 from tests.kube.losses.objects import writer
 from tests.namespaces.conftest import PASSWORD, encode
@@ -110,7 +110,7 @@ def test_a_second_run_finishes_an_interrupted_one_from_the_same_backup(shop, bac
     name = back_up()
     shop.delete_namespace()
     left = iter(range(calls))
-    real = getattr(write, step)
+    real = getattr(write_objects, step)
 
     def die(*arguments):
         if next(left, None) is None:
@@ -118,7 +118,7 @@ def test_a_second_run_finishes_an_interrupted_one_from_the_same_backup(shop, bac
         real(*arguments)
 
     with monkeypatch.context() as patch:
-        patch.setattr(write, step, die)
+        patch.setattr(write_objects, step, die)
         assert sloth("backup", "restore", "--namespace", shop.name, "--yes").exit_code == 9
     if calls == 0:
         shop.create("ServiceAccount", "default")  # as its controller does

@@ -49,9 +49,9 @@ def test_no_provider_is_named_in_core_code(nodes):
     allowed.add(ROOT / "sloth" / "model" / "volume.py")  # `local` is a field of a PersistentVolume
     allowed.add(ROOT / "sloth" / "micro" / "gateway" / "export.py")  # and of a rate limit
     allowed.add(ROOT / "sloth" / "security" / "firewall.py")  # and a type of address in nftables
-    allowed.add(ROOT / "sloth/applications/domain.py")  # and a top-level domain
-    allowed.add(ROOT / "sloth/operations/backup/drill/copy_spec.py")  # a drill is on this machine by definition
-    allowed.add(ROOT / "sloth/backup/key_policy.py")  # `aws` is a part of every bucket's ARN, at any store
+    allowed.add(ROOT / "sloth/applications/ingress.py")  # and a top-level domain
+    allowed.add(ROOT / "sloth/operations/backup/drill/drill_spec.py")  # a drill is on this machine by definition
+    allowed.add(ROOT / "sloth/backup/upload_policy.py")  # `aws` is a part of every bucket's ARN, at any store
     allowed.update((ROOT / "sloth/operations/importing/formats").glob("*.py"))  # each of these tools has only one provider
     names = {path.name for path in (ROOT / "providers").iterdir() if (path / "__init__.py").is_file()} - {"ssh"}
     found = [

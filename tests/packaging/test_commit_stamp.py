@@ -6,17 +6,17 @@ import sys
 import tarfile
 import zipfile
 
-from sloth.commit import find_commit
+from sloth.build_commit import find_commit
 from sloth.files.tar import extract
 from tests.runner.suites import ROOT
 from tests.unit.test_commit import commit_all
 
-COVERS = ("sloth/commit.py", "tools/build_hook.py")
+COVERS = ("sloth/build_commit.py", "tools/build_hook.py")
 
 # The least that the real pyproject.toml builds from, and what hides the build hook's byte code from git.
 FILES = """
     pyproject.toml README.md docs/reference/errors.md docs/reference/findings.md
-    requirements/micro.txt requirements/node.txt sloth/__init__.py sloth/commit.py tools/build_hook.py
+    requirements/micro.txt requirements/node.txt sloth/__init__.py sloth/build_commit.py tools/build_hook.py
     .gitignore
 """
 

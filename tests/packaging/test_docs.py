@@ -13,8 +13,8 @@ import pytest
 
 from sloth import errors
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
+from sloth.cli.kube.subcommand_lookup import find
 from sloth.config.check import build_published_schema
 from tests.contract.test_error_codes import ENTRY, FAMILIES
 from tests.runner.suites import SUITES

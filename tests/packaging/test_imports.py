@@ -16,7 +16,7 @@ CYCLES, METHODS = "no cycles", "the client is used through its methods"
 PLANTED = [  # file, line, contract that it breaks
     ("providers/local/docker.py", "from sloth.engine import drive", PLUGINS),
     ("distributions/kubeadm/text.py", "from sloth.ssh import session", PLUGINS),
-    ("sloth/phases/mesh.py", "from sloth.ssh import session", DOWN),
+    ("sloth/phases/mesh/configure.py", "from sloth.ssh import session", DOWN),
     ("sloth/cluster/up.py", "from sloth.operations.backup import flow", DOWN),
     ("sloth/files/paths.py", "from sloth.terminal import streams", DOWN),
     ("sloth/model/node.py", "from sloth import registry", DOWN),

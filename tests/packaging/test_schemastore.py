@@ -9,7 +9,7 @@ from jsonschema import Draft7Validator, Draft202012Validator
 
 from integrations.schemastore import export
 from sloth.config.check import build_published_schema
-from sloth.config.reader import parse_spec_file
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import ConfigError
 
 COVERS = ("integrations/schemastore", "sloth/config/schema")

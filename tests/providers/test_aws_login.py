@@ -10,7 +10,7 @@ import pytest
 from sloth import registry
 from sloth.api import ClusterSpec, CredentialsError
 from sloth.model.user import PROCESS
-from sloth.pulumi.faults import translate_failure
+from sloth.pulumi.error_translation import translate_failure
 from tests.providers.aws_logins import CODE, KEY, MFA, OWN_KEY, SSO, WEB, prepare, serve
 from tests.providers.logins import log_in
 from tests.providers.terraform.provider import ProviderError

@@ -20,14 +20,14 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from sloth.artifacts.layout import Variant
+from sloth.addon_manager.definition import load_addon
+from sloth.artifacts.blob_store import Store
 from sloth.artifacts.local_program import MIRROR
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.oci import write_image
-from sloth.artifacts.store import Store
-from sloth.catalogue.folder import load_addon
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.oci_archive import write_image
 from sloth.files.paths import cache_dir
-from sloth.pulumi import tool
+from sloth.pulumi import cli_binary
 from sloth.pulumi.install import install_pulumi_cli
 from tests import tools
 from tests.clouds.fakes import hcloud
@@ -258,7 +258,7 @@ def _fill_mirror(target: Path, scratch: Path) -> None:
     autoscaler = load_addon("autoscaler")
     stand_in = Variant(need=autoscaler.needs(autoscaler.releases[0])[0], origin="upstream")
     write_image(image, stand_in.ref, {program.name: program}, entrypoint=[f"/{program.name}"])
-    for variant, file in ((stand_in, image), (Variant(need=tool.build_cli_need(), origin="source"), install_pulumi_cli())):
+    for variant, file in ((stand_in, image), (Variant(need=cli_binary.build_cli_need(), origin="source"), install_pulumi_cli())):
         blob = Store(scratch / "store").put([file.read_bytes()])
         Mirror(target).publish([(variant.artifact(sha256=blob.sha256, size=blob.size), blob)])
 

@@ -15,7 +15,7 @@ from sloth import registry
 from sloth.clouds.node_identity import find_cloud
 from sloth.model.spec import OpenPort
 from sloth.model.step import Put
-from sloth.phases.nat import nat_steps
+from sloth.phases.hosts.nat import nat_steps
 from tests.request_path.hosts import Host
 from tests.request_path.worker import PASSING, PROXIES, PUBLIC, VISITOR, wait_for
 

@@ -20,9 +20,9 @@ from sloth import registry
 from sloth.cli.main import app
 from sloth.model.step import Put
 from sloth.node_setup.kube_proxy import kube_proxy_settings
-from sloth.node_setup.network import cni_config, pod_network_steps
-from sloth.phases.machines import build_machine_request
-from sloth.runtime.cloud_engine import _build_user_data
+from sloth.node_setup.pod_network import cni_config, pod_network_steps
+from sloth.phases.machines.create import build_machine_request
+from sloth.runtime.pulumi import _build_user_data
 from tests.cli.test_init_file import IDS
 from tests.kube.addons.test_client_addresses import ANNOTATIONS
 from tests.kube.addons.test_clouds import cluster_of, of, rendered

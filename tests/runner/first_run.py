@@ -24,7 +24,7 @@ from tests.runner.homes import new_home
 from tests.runner.prerequisites import succeeds
 
 ROOT = Path(__file__).resolve().parents[2]
-STOP = "from sloth.operations.doctor.look import stop_engine; from sloth.files.paths import data_dir; stop_engine(data_dir())"
+STOP = "from sloth.operations.doctor.checks import stop_engine; from sloth.files.paths import data_dir; stop_engine(data_dir())"
 
 
 def first_block(readme: str) -> list[str]:

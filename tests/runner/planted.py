@@ -29,17 +29,19 @@ class Fault:
 
 
 FAULTS = {
-    "old-state": Fault("sloth/runtime/sync/node_guard.py", "_judge"),
-    "unasked-prune": Fault("sloth/operations/maintain/window.py", "_list_jobs", "object.__setattr__(maintenance, 'prune', True)"),
-    "hand-over": Fault("sloth/phases/claims/hand_over.py", "hand_over", "return cluster"),
-    "volumes": Fault("sloth/phases/volume_guard.py", "accept_loss", "return cluster"),
-    "consent": Fault("sloth/cluster/consent.py", "_require_flag"),
-    "quorum": Fault("sloth/phases/quorum.py", "_judge"),
-    "protect": Fault("sloth/runtime/second_spec.py", "guard_protection"),
-    "secrets-key": Fault("sloth/phases/unknown_keys.py", "refuse_unknown_keys"),
-    "unfinished": Fault("sloth/phases/unfinished.py", "find_blocker"),
+    "old-state": Fault("sloth/runtime/state_sync/node_guard.py", "_judge"),
+    "unasked-prune": Fault(
+        "sloth/operations/maintenance/window.py", "_list_jobs", "object.__setattr__(maintenance, 'prune', True)"
+    ),
+    "hand-over": Fault("sloth/phases/volumes/migration/migrate.py", "hand_over", "return cluster"),
+    "volumes": Fault("sloth/phases/volumes/guard.py", "accept_loss", "return cluster"),
+    "consent": Fault("sloth/cluster/data_loss_consent.py", "_require_flag"),
+    "quorum": Fault("sloth/phases/kubernetes/quorum.py", "_judge"),
+    "protect": Fault("sloth/runtime/spec_conflicts.py", "guard_protection"),
+    "secrets-key": Fault("sloth/phases/unknown_encryption_keys.py", "refuse_unknown_keys"),
+    "unfinished": Fault("sloth/phases/unfinished_operations.py", "find_blocker"),
     "last-copy": Fault("sloth/backup/pruning.py", "_choose_best", "return []"),
-    "rollback-keys": Fault("sloth/operations/state/later_keys.py", "with_later_keys", "return record"),
+    "rollback-keys": Fault("sloth/operations/state/rollback_keys.py", "with_later_keys", "return record"),
     "second-cluster": Fault("sloth/operations/backup/lost_cluster.py", "check_second_cluster", "return []"),
 }
 

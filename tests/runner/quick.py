@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.model.words import format_short_list
+from sloth.model.text_formatting import format_short_list
 from tests.mirrored import find_newest
 from tests.runner.changes import NoBaseError, list_changed_files, list_edited_lines
 from tests.runner.homes import memory, new_home

@@ -2,7 +2,7 @@
 
 A test file of a toy suite declares its subject, the main one first. A folder's `__init__.py` declares it for the files beside it.
 
-    COVERS = ("sloth/runtime/sync", "sloth/node_setup/state_copy.py")
+    COVERS = ("sloth/runtime/state_sync", "sloth/node_setup/state_copy.py")
 
 Suites with real parts declare theirs in tests/runner/suites.py.
 """

@@ -11,8 +11,8 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from sloth.operations.doctor.engine import is_docker_running
-from sloth.operations.doctor.look import stop_engine
+from sloth.operations.doctor.checks import stop_engine
+from sloth.operations.doctor.docker import is_docker_running
 from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds.govultr import download as download_govultr
 from tests.providers.install import PINNED, install

@@ -1,4 +1,4 @@
-"""The node's side of sloth/engine/shell.py and sloth/ssh/frame.py: a program back to steps, and results to output."""
+"""The node's side of sloth/engine/shell.py and sloth/ssh/script_framing.py: a program back to steps, and results to output."""
 
 from __future__ import annotations
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
-from sloth.catalogue import choice
+from sloth.addon_manager import selection
 from sloth.cli import entry
 from sloth.contracts.provider import Provider
 from sloth.model.secret import Secret
@@ -56,7 +56,7 @@ def main() -> None:
     provider = LabProvider(lab)
     registry.provider = lambda _name: provider
     context.generate_ssh_key = lambda _comment: (Secret(lab["private"]), lab["public"])
-    choice.catalogue = list  # no addon is on by default: nothing would start its pods
+    selection.catalogue = list  # no addon is on by default: nothing would start its pods
     resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     entry.run()
 

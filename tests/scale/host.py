@@ -16,10 +16,10 @@ from pathlib import Path
 
 from sloth import registry
 from sloth.health import mesh
-from sloth.mesh.host import UNCHANGED
 from sloth.mesh.layout import OWN
+from sloth.mesh.node_steps import UNCHANGED
 from sloth.model.step import Ask, Do, Put, Result, Step
-from sloth.phases.stamp import FOLDER as STAMPS
+from sloth.phases.completion_marker import FOLDER as STAMPS
 from sloth.testing import FakeHost
 from sloth.testing.host import Unexpected, command
 from tests.mirrored import newest

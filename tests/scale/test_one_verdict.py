@@ -12,11 +12,11 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth import registry
-from sloth.catalogue import choice
+from sloth.addon_manager import selection
 from sloth.cli.main import app
 from sloth.fleet import ClusterManager
 from sloth.health.applications.rollouts import select_live_pods
-from sloth.kube.workloads.verdict import count_pods, read_state
+from sloth.kube.workloads.object_health import count_pods, read_state
 from sloth.model.options import Options
 from sloth.operations.health import probe
 from sloth.web.overview.concern import TONES
@@ -170,8 +170,8 @@ def lab():
         wait_for(lambda: is_at_rest(client))
         provider = LabProvider(json.loads((lab.folder / "lab.json").read_text()))
         patch.setattr(registry, "provider", lambda _name: provider)
-        patch.setattr(choice, "catalogue", list)
-        patch.setattr("sloth.fleet.sources.connect_to_record", lambda *_, **__: lab.api.server.connection)
+        patch.setattr(selection, "catalogue", list)
+        patch.setattr("sloth.fleet.cluster_sources.connect_to_record", lambda *_, **__: lab.api.server.connection)
         with serve_logs(client, lab.folder / "certs", NODE):
             yield lab
 

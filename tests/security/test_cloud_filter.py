@@ -9,7 +9,7 @@ from threading import get_native_id
 import pytest
 
 from sloth.model.spec import AccessSpec, ClusterSpec, OpenPort
-from sloth.node_setup.cloud_filter import (
+from sloth.node_setup.cloud_packet_filter import (
     install_filter_steps,
     render_credential_block_chain,
     render_private_network_chains,

@@ -4,11 +4,11 @@ import pytest
 
 from sloth import registry
 from sloth.security.cis import evaluate_nodes
-from sloth.security.defaults import is_default_finding
-from sloth.security.probe import parse_probe_output
+from sloth.security.default_findings import is_default_finding
+from sloth.security.node_probe import parse_probe_output
 from tests.security import recorded, spoil
 
-COVERS = ("sloth/security/controls.py", "sloth/security/cis.py", "sloth/security/defaults.py", "sloth/model/cis.py")
+COVERS = ("sloth/security/cis_controls.py", "sloth/security/cis.py", "sloth/security/default_findings.py", "sloth/model/cis.py")
 
 
 def judge(name, hardening=""):

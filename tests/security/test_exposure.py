@@ -15,7 +15,7 @@ from sloth.security.exposure import (
     check_open_ports,
     check_services,
 )
-from sloth.security.probe import NodeProbeResult, build_probe_script, parse_probe_output
+from sloth.security.node_probe import NodeProbeResult, build_probe_script, parse_probe_output
 from tests import tools
 
 PORTS = (22, 2379, 8080, 9000, 10250)

@@ -14,17 +14,17 @@ from sloth.model.spec import ScanException
 from sloth.operations.scan.actions import choose_exit_code
 from sloth.operations.scan.inputs import read_exceptions
 from sloth.operations.scan.sarif import build_sarif
-from sloth.operations.scan.text import format_markdown, format_text
-from sloth.security.exceptions import apply_exceptions
+from sloth.operations.scan.text_report import format_markdown, format_text
+from sloth.security.accepted_findings import apply_exceptions
 from sloth.security.finding import NotChecked, ScanFinding, ScanReport
 from tests.release_files import FOLDER
 
 COVERS = (
     "sloth/operations/scan/sarif.py",
-    "sloth/operations/scan/text.py",
+    "sloth/operations/scan/text_report.py",
     "sloth/cli/scan.py",
     "sloth/cli/scan_output.py",
-    "sloth/security/exceptions.py",
+    "sloth/security/accepted_findings.py",
     "sloth/security/finding.py",
     "sloth/operations/scan/inputs.py",
 )

@@ -9,8 +9,8 @@ import pytest
 
 from sloth.model.cis import CisLayout
 from sloth.security.cis import evaluate_control
-from sloth.security.controls import CONTROLS
-from sloth.security.probe import build_probe_script, parse_probe_output
+from sloth.security.cis_controls import CONTROLS
+from sloth.security.node_probe import build_probe_script, parse_probe_output
 from tests import tools
 
 SECRET = "hunter2"

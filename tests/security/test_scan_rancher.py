@@ -6,7 +6,7 @@ import secrets
 import pytest
 
 from sloth import registry
-from sloth.security.probe import build_probe_script
+from sloth.security.node_probe import build_probe_script
 from tests.e2e import distributions
 from tests.e2e.cluster import Bed
 from tests.security import kube_bench, recorded

@@ -11,15 +11,15 @@ from sloth.errors import UsageError
 from sloth.operations.scan.inputs import read_trivy_file
 from sloth.operations.scan.osv import check_osv
 from sloth.security.components import identify_image, identify_runc, list_components, to_module_version
+from sloth.security.end_of_life import check_end_of_life
 from sloth.security.finding import NotChecked
-from sloth.security.support import check_end_of_life
 from sloth.security.vulnerabilities import check_image, normalize_image
 from tests.security.osv_service import advisory, serve
 
 COVERS = (
     "sloth/security/vulnerabilities.py",
     "sloth/security/components.py",
-    "sloth/security/support.py",
+    "sloth/security/end_of_life.py",
     "sloth/operations/scan/osv.py",
     "sloth/operations/scan/inputs.py",
 )

@@ -15,7 +15,7 @@ from sloth.model.options import Options
 from sloth.model.user import User
 from sloth.phases.connect import Connect
 from sloth.phases.leases import Leases
-from sloth.phases.machines import Machines
+from sloth.phases.machines.create import Machines
 from sloth.runtime.context import run_context
 from sloth.ssh.connect import Connector
 from tests.ssh.conftest import ONE_TRY, make_document, make_login, run_as_root

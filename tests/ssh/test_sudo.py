@@ -145,7 +145,7 @@ def test_a_typo_reaches_one_host(host, count_failures):
 SHELL = """
 import sys
 from sloth.model.options import Options
-from sloth.runtime.prompts import TerminalUser
+from sloth.runtime.terminal_user import TerminalUser
 from sloth.ssh.interactive import Streams
 from sloth.ssh.session import interactive
 from tests.ssh.conftest import make_login

@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.certificates.rotation import Rotation
-from sloth.k3s_family.authorities import compute_root_fingerprint
+from sloth.certificates.ca_rotation import Rotation
+from sloth.k3s_family.ca_rotation import compute_root_fingerprint
 from sloth.model.secret import Secret
 from sloth.model.step import Put, Result
-from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
+from sloth.operations.certificates.generate_keys import create_ca, create_cross_signed_ca
 from tests.standins.lab import eventually
 from tests.unit.distributions.kubeadm.run import run
 from tests.unit.k3s_family.clusters import cluster

@@ -2,11 +2,11 @@
 
 import pytest
 
-from sloth.catalogue.patches import apply_addon_patches
+from sloth.addon_manager.patches import apply_addon_patches
 from sloth.errors import ConfigError
 from sloth.model.spec import AddonSpec
 
-COVERS = ("sloth/catalogue/patches.py",)
+COVERS = ("sloth/addon_manager/patches.py",)
 
 SPEC = {"containers": [{"name": "a", "image": "x"}, {"name": "b"}], "tolerations": [{"key": "a"}]}
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": SPEC}

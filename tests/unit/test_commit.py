@@ -6,11 +6,11 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth import __version__
+from sloth.build_commit import COMMIT_FILE, find_commit
 from sloth.cli import main
-from sloth.commit import COMMIT_FILE, find_commit
 from sloth.operations.support import collect
 
-COVERS = ("sloth/commit.py",)
+COVERS = ("sloth/build_commit.py",)
 
 STAMPED = "c0d45f4c" * 5
 

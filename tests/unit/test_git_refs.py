@@ -7,10 +7,10 @@ import pytest
 
 from sloth.config.check import build_published_schema
 from sloth.errors import KubernetesError
-from sloth.manifests.repository import clone
+from sloth.manifests.git_repository import clone
 from sloth.model.spec import AddonSpec
 
-COVERS = ("sloth/manifests/repository.py",)
+COVERS = ("sloth/manifests/git_repository.py",)
 
 TAGS = ("v1.2.0+build1", "@scope/shop@1.2.0", "20261229")
 

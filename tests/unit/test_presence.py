@@ -5,21 +5,21 @@ import os
 
 import pytest
 
-from sloth.artifacts.lock import lock_digest, read_lock
+from sloth.artifacts.lock_file import lock_digest, read_lock
 from sloth.errors import StateError
-from sloth.files.presence import exists, is_dir, is_file
+from sloth.files.path_exists import exists, is_dir, is_file
 from sloth.kube.audit.files import list_rotated_files
-from sloth.pulumi import doubts, locks, notes
+from sloth.pulumi import locks, success_marker, unproven_resources
 
-COVERS = ("sloth/files/presence.py",)
+COVERS = ("sloth/files/path_exists.py",)
 
 READERS = {
     "exists": exists,
     "is_file": is_file,
     "is_dir": is_dir,
-    "unproven resources": lambda path: doubts.load_unproven_keys(path, "id"),
+    "unproven resources": lambda path: unproven_resources.load_unproven_keys(path, "id"),
     "the engine's locks": lambda path: locks.unlock_all_stacks(locks.DirectoryStorage(path), "project"),
-    "stacks": notes.list_local_stacks,
+    "stacks": success_marker.list_local_stacks,
     "pins": read_lock,
     "digest of pins": lock_digest,
     "audit log": list_rotated_files,

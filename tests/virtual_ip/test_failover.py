@@ -8,9 +8,9 @@ import pytest
 from sloth.model.facts import Facts
 from sloth.model.step import Put
 from sloth.model.virtual_ip import VirtualIpFacts, VirtualIpSpec
-from sloth.node_setup.admin import Admin
+from sloth.node_setup.admin_access import Admin
 from sloth.node_setup.virtual_ip import CONFIG, READY_SECONDS, UNIT, build_virtual_ip_query, install_keepalived_steps
-from sloth.phases.virtual_ip import plan_routers
+from sloth.phases.kubernetes.virtual_ip import plan_routers
 from tests.mesh.lab import Lab, install, until
 from tests.unit.phases.orders import cluster
 from tests.virtual_ip.parts import API, CERTIFICATE, HEAL, drop, keepalived_command

@@ -5,16 +5,16 @@ from dataclasses import replace
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_dry_run
+from sloth.engine.dry_run import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.errors import ConfigError
 from sloth.model.virtual_ip import VirtualIpSpec
-from sloth.node_setup.inventory import UNINSTALL
+from sloth.node_setup.host_inventory import UNINSTALL
 from sloth.node_setup.virtual_ip import CONFIG, LABEL, SCRIPT, UNIT
-from sloth.phases.clean import CleanHosts
+from sloth.phases.hosts.uninstall import CleanHosts
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import Mesh
-from sloth.phases.virtual_ip import VirtualIp, plan_routers
+from sloth.phases.kubernetes.virtual_ip import VirtualIp, plan_routers
+from sloth.phases.mesh.configure import Mesh
 from sloth.phases.virtual_ip_check import CheckVirtualIp, read_virtual_ip_facts
 from tests.lab import lived_in
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.model.sizes import SYSTEM_DISK
-from sloth.phases.file_systems import list_grow_steps
+from sloth.model.disk_sizes import SYSTEM_DISK
+from sloth.phases.machines.file_systems import list_grow_steps
 from tests.vm.small import boot
 
 

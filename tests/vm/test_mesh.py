@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from sloth.model.limits import override_timeout_factor
+from sloth.model.timeout_factor import override_timeout_factor
 from tests.mesh.lab import PROGRAMS, Lab
 from tests.mesh.scenes import SCENES, public
 from tests.vm import debian, network

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from sloth.files.paths import cache_dir
+from sloth.kube.workloads.object_health import read_state
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.kube.workloads.verdict import read_state
 from tests.e2e.cluster import eventually
 from tests.e2e.policies import apply, policy
 from tests.vm import control_plane, debian, lived_in, network

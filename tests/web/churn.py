@@ -4,7 +4,7 @@ import itertools
 import random
 import uuid
 
-from sloth.kube.builtin import BY_NAME
+from sloth.kube.builtin_kinds import BY_NAME
 from sloth.testing.kube_state import Change
 
 PODS = BY_NAME["pods"]

@@ -3,7 +3,7 @@
 import re
 from datetime import UTC, datetime, timedelta
 
-from sloth.analytics.samples import Samples
+from sloth.analytics.usage_samples import Samples
 from sloth.kube.workloads.owners import Key
 from sloth.web.graphs.model import Graphs
 from sloth.web.graphs.traffic import add_traffic_charts

@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.fleet import ClusterManager
 from sloth.model.options import Options
-from sloth.web.overview import cache, sources, timeline
+from sloth.web.overview import cache, data_sources, timeline
 from tests.unit.commands.world import World
 from tests.web.site import serve
 
@@ -20,7 +20,9 @@ def toy_cluster(tmp_path, monkeypatch, kube):
     made = World(tmp_path).install(monkeypatch)
     monkeypatch.chdir(tmp_path)
     assert CliRunner().invoke(app, ["up", "-y"]).exit_code == 0
-    monkeypatch.setattr("sloth.fleet.sources.connect_to_record", lambda options, **more: replace(kube.connection, name="demo"))
+    monkeypatch.setattr(
+        "sloth.fleet.cluster_sources.connect_to_record", lambda options, **more: replace(kube.connection, name="demo")
+    )
     return made
 
 
@@ -34,7 +36,7 @@ def record_site(toy_cluster):
 @pytest.fixture
 def hurry(monkeypatch):
     """The Kubernetes API is read anew for each request."""
-    for module, name in ((cache, "_REST"), (sources, "INVENTORY_AGE"), (sources, "SURVEY_AGE"), (timeline, "_AGE")):
+    for module, name in ((cache, "_REST"), (data_sources, "INVENTORY_AGE"), (data_sources, "SURVEY_AGE"), (timeline, "_AGE")):
         monkeypatch.setattr(module, name, 0)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import yaml
 
 from sloth.config.load import load_recorded_spec
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.web.login.certificate import ensure_self_signed
 from tests.ports import free_port
 from tests.tools import require

@@ -15,8 +15,8 @@ from sloth.model.options import Options
 from sloth.web.addresses import open_listening_socket
 from sloth.web.login.logins import Logins, Team
 from sloth.web.login.store import get_ui_directory
-from sloth.web.serve import Runner
 from sloth.web.server import Server
+from sloth.web.startup import Runner
 
 
 @dataclass

@@ -15,7 +15,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.catalogue.folder import TEMPLATES, read_template
+from sloth.addon_manager.definition import TEMPLATES, read_template
 from sloth.cli.entry import run
 from sloth.kube import Connection, threads
 from sloth.model.options import Options
@@ -49,7 +49,7 @@ def install(patch, folder, kind, server="", token="", ca="", name="", tick=lambd
             (place / "addon.yaml").write_text((folder / "addon.yaml").read_text())
         connection = Connection(server, token=Secret(token), ca=ca.encode(), tls_server_name=name)
         world.served(SimpleNamespace(connection=connection), patch)
-        patch.setattr("sloth.fleet.sources.connect_to_record", lambda options: connection)
+        patch.setattr("sloth.fleet.cluster_sources.connect_to_record", lambda options: connection)
         patch.setattr(toy, "HANDLERS", [(r"toy kubectl get persistentvolumes .*", lambda *_: "end"), *toy.HANDLERS])
     return world
 

@@ -13,8 +13,8 @@ from typing import Any
 import yaml
 
 from sloth import registry
-from sloth.catalogue.bundled import list_conflicting_components
-from sloth.catalogue.folder import CNI, load_addon
+from sloth.addon_manager.bundled_components import list_conflicting_components
+from sloth.addon_manager.definition import CNI, load_addon
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.model.versions import format_minor_version
 from tools.accept.commands import Failed

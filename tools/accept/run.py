@@ -17,10 +17,10 @@ from sloth.config.load import load
 from sloth.contracts.cloud import Cloud
 from sloth.errors import SlothError
 from sloth.files.paths import data_dir
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.redaction import register_secrets_for_masking
-from sloth.operations.autoscaler.recorded import ensure_pulumi_installed
-from sloth.runtime.references import require_cloud_addon_secrets
+from sloth.operations.autoscaler.applied_state import ensure_pulumi_installed
+from sloth.runtime.required_secrets import require_cloud_addon_secrets
 from tools.accept.addons import add_addons, find_upgrade, refuse_bundled
 from tools.accept.checks import Checks
 from tools.accept.commands import Failed, Sloth, Stopped, say

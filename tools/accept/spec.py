@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.folder import load_addon
+from sloth.addon_manager.definition import load_addon
 from sloth.cli.init import draft_spec
-from sloth.config.first_addons import list_addon_credentials, list_cloud_addons
 from sloth.config.load import read_spec_file
-from sloth.config.reader import parse_spec_file
+from sloth.config.starter_addons import list_addon_credentials, list_cloud_addons
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.contracts.cloud import Cloud
 from sloth.errors import SlothError
 from sloth.model.options import Options

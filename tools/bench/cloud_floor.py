@@ -16,8 +16,8 @@ import pulumi
 from pulumi.automation import LocalWorkspace, Stack
 
 from sloth.files.paths import cache_dir
+from sloth.pulumi.cli_binary import find_cli
 from sloth.pulumi.command import Command
-from sloth.pulumi.tool import find_cli
 
 PARALLEL = 64  # this and the backend's settings as in sloth/pulumi/workspace.py, whose import is no part of a floor
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJlbmNoYmVuY2hiZW5jaGJlbmNoYmVuY2hiZW5jaGJl bench"

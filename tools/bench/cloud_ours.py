@@ -17,7 +17,7 @@ from sloth.engine.stop import Stop
 from sloth.model.plan import MachineRequest
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
-from sloth.runtime.cloud_engine import cloud_machines
+from sloth.runtime.pulumi import cloud_machines
 
 PLACES = {"hcloud": ("cx23", "fsn1"), "aws": ("m7i.large", "eu-central-1a"), "digitalocean": ("s-2vcpu-4gb", "fra1")}
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJlbmNoYmVuY2hiZW5jaGJlbmNoYmVuY2hiZW5jaGJl bench"

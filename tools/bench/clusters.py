@@ -10,8 +10,8 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.catalogue.choice import list_default_addons
-from sloth.cluster.commands import PLAN
+from sloth.addon_manager.selection import list_default_addons
+from sloth.cluster.command_requirements import PLAN
 from sloth.config.default_addons import with_defaults
 from tests.e2e.cluster import Bed, docker
 from tools.bench.measure import once
@@ -111,7 +111,7 @@ def _timed(bed: Bed, verb: str) -> float:
 
 def _ssh_all(bed: Bed, nodes: list[str]) -> str:
     """A shell line that runs `ssh NODE true` everywhere at once, host keys verified, with the record's key."""
-    from sloth.state.in_files import StateFile
+    from sloth.state.file_store import StateFile
     from sloth.state.passphrase import passphrase
 
     root = bed.folder / "data"

@@ -28,11 +28,11 @@ from urllib.parse import parse_qsl, urlsplit
 from sloth.backup.keys import append_signature, compute_fingerprint
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE, MANIFEST, build_backup_name, build_volume_filename
-from sloth.backup.places import open_location
-from sloth.backup.record import with_keys
 from sloth.backup.scripts import RUN, render_parts_upload, render_s3_upload, render_template
+from sloth.backup.state_entries import with_keys
+from sloth.backup.storage import open_location
 from sloth.backup.timer import OWN
-from sloth.cluster.claims import copies
+from sloth.cluster.volume_restore import backup_choice
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy, stand_in_for
@@ -230,7 +230,7 @@ def _count_requests(url: str) -> int:
     _Bucket.objects = dict(sorted(objects.items()))
     before = _Bucket.counted["requests"]
     place = open_location(parse_url(f"s3://bucket?endpoint={url}"), {"access_key_id": "bench", "secret_access_key": "bench"})
-    found = copies.search_volume_backups(place, with_keys(Record(cluster="shop"), keys()), ["shop/files"])
+    found = backup_choice.search_volume_backups(place, with_keys(Record(cluster="shop"), keys()), ["shop/files"])
     context: Any = SimpleNamespace(options=Options(), adapters=SimpleNamespace(emit=print))
     open_volume_backup(context, place, found.choose(stand_in_for("shop/files")).stored.copy, keys().require_key())
     return _Bucket.counted["requests"] - before

@@ -16,8 +16,8 @@ import httpx2
 from sloth.demo.application import NAME
 from sloth.demo.server import DemoKube
 from sloth.kube.audit import files
-from sloth.kube.audit.chain import START, sealed
-from sloth.kube.audit.own_changes import describe_change, describe_result
+from sloth.kube.audit.hash_chain import START, sealed
+from sloth.kube.audit.non_api_changes import describe_change, describe_result
 from sloth.testing.kube import FakeKube
 from tests.mirrored import newest
 from tests.web.churn import Churn

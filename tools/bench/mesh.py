@@ -14,7 +14,7 @@ from sloth.mesh.layout import OWN
 from sloth.mesh.wireguard import MeshView, PeerBundle, peer_files
 from sloth.model.facts import Facts
 from sloth.model.secret import Secret
-from sloth.phases.mesh import is_mesh_current
+from sloth.phases.mesh.configure import is_mesh_current
 from tests.mesh.lab import Lab, Site, install
 from tests.mesh.scenes import SCENES, at_home, public, talk
 from tests.mesh.traffic import megabits

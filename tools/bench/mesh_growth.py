@@ -13,9 +13,9 @@ from pathlib import Path
 
 from sloth.engine.adapters import Adapters
 from sloth.engine.runner import run_phases
-from sloth.mesh.host import UNCHANGED, read_peer_digests, setup_steps
 from sloth.mesh.layout import OWN
 from sloth.mesh.membership import build_inputs_fact
+from sloth.mesh.node_steps import UNCHANGED, read_peer_digests, setup_steps
 from sloth.mesh.wireguard import peer_files, render_node_settings
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
@@ -25,9 +25,9 @@ from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.model.step import Ask, Put, Result, Step
+from sloth.phases.completion_marker import digest_steps
 from sloth.phases.connect import Connect
-from sloth.phases.mesh import Mesh, build_mesh_view
-from sloth.phases.stamp import digest_steps
+from sloth.phases.mesh.configure import Mesh, build_mesh_view
 from sloth.testing.machines import FakeMachines
 from tests.fakes.state import MemoryState
 

@@ -13,9 +13,9 @@ from typing import Any
 
 import yaml
 
+from sloth.addon_manager.render import LABEL
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
-from sloth.catalogue.render import LABEL
 from sloth.kube import Client
 from tests.kube.addons.helm import helm
 from tests.mirrored import newest

@@ -11,7 +11,7 @@ import httpx2
 import msgspec
 
 from sloth.testing.kube import FakeKube
-from sloth.testing.kube_serve import Reply
+from sloth.testing.kube_request_handlers import Reply
 from tools.bench.ui import read_cpu, start_ui
 
 COUNTS = {"pods": 30_000, "replicasets": 8_000, "configmaps": 4_000, "secrets": 4_000, "deployments": 2_000, "services": 2_000}

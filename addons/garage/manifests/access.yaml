@@ -22,7 +22,7 @@ metadata:
   name: rpc
   namespace: garage
 stringData:
-  secret: ""  # set by sloth/catalogue/garage.py
+  secret: ""  # set by sloth/addon_manager/garage_rpc_secret.py
 ---
 apiVersion: v1
 kind: Service

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from sloth.artifacts.store import Store, Stored
+from sloth.artifacts.blob_store import Store, Stored
 from sloth.errors import MachinesError
 from sloth.model.artifact import Need
 

@@ -12,10 +12,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.artifacts.bar import BuildProgress
 from sloth.artifacts.build_from_source.module_file import DEFAULT
 from sloth.artifacts.build_from_source.toolchain import Toolchain
-from sloth.artifacts.full import build_disk_full_error, reports_full_disk
+from sloth.artifacts.build_progress import BuildProgress
+from sloth.artifacts.disk_full import build_disk_full_error, reports_full_disk
 from sloth.errors import MachinesError
 
 log = logging.getLogger(__name__)

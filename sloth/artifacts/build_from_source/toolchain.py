@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.artifacts.bar import count_cpu_cores
+from sloth.artifacts.build_progress import count_cpu_cores
 from sloth.errors import MachinesError
 
 _VERSION = re.compile(r"(\d+)\.(\d+)(?:\.(\d+))?")

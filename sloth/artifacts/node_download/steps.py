@@ -10,17 +10,17 @@ from shlex import join
 from urllib.parse import urlsplit
 
 from sloth.artifacts.docker_login import normalize_registry_name
-from sloth.artifacts.fetch import Http
+from sloth.artifacts.http_download import Http
 from sloth.artifacts.registry_access import Endpoint, Registries, build_origin_endpoint
 from sloth.artifacts.registry_pull import parse_image_reference
-from sloth.contracts.delivery import FOLDER
+from sloth.contracts.artifact_delivery import FOLDER
 from sloth.engine.shell import build_upload_check
 from sloth.model.artifact import Artifact
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Upload
-from sloth.node_setup.outbound import list_no_proxy_entries
-from sloth.node_setup.text import Texts
+from sloth.node_setup.file_templates import Texts
+from sloth.node_setup.proxy_and_certificates import list_no_proxy_entries
 
 # Exit statuses of download.sh
 WRONG_CONTENT = 65

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit
 
+from sloth.artifacts.blob_store import Stored
 from sloth.artifacts.node_download.steps import (
     FILE_REFUSED,
     SERVER_UNUSABLE,
@@ -19,8 +20,7 @@ from sloth.artifacts.node_download.steps import (
     build_stop_if_absent_step,
     list_sources,
 )
-from sloth.artifacts.store import Stored
-from sloth.contracts.delivery import describe_wrong_download
+from sloth.contracts.artifact_delivery import describe_wrong_download
 from sloth.contracts.provider import Emit
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.shell import build_upload_check, has_failed

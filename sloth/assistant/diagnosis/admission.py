@@ -12,13 +12,13 @@ from dataclasses import replace
 from decimal import Decimal
 from typing import Any
 
-from sloth.assistant.diagnosis.case import Case, Fix, apply_merge_patch, build_cause, build_patch_fix, to_target
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
+from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists
 from sloth.assistant.diagnosis.containers import NOBODY
-from sloth.assistant.diagnosis.reader import Reader, gather_lists
-from sloth.assistant.diagnosis.references import explain_broken_reference
+from sloth.assistant.diagnosis.missing_references import explain_broken_reference
+from sloth.assistant.diagnosis.pod_case import Case, Fix, apply_merge_patch, build_cause, build_patch_fix, to_target
 from sloth.assistant.diagnosis.symptoms import list_containers
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import format_millicores, parse_quantity
 from sloth.kube.workloads.view import part, parts

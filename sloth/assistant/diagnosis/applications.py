@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import Target, find_builtin_resource
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.object_lookup import Target, find_builtin_resource
 from sloth.health.addons import name_owning_entry
-from sloth.health.applications.rule import CERTIFICATE_CODES, JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
+from sloth.health.applications.rules import CERTIFICATE_CODES, JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
 from sloth.health.applications.verdict import Fault, Verdict
 from sloth.kube.wire import Object
 from sloth.model.finding import ObjectRef

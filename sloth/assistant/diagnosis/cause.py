@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.model.finding import Evidence, Finding, create_evidence
 from sloth.model.severity import Severity
 

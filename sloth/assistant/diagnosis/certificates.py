@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import base64
 
-from sloth.assistant.diagnosis.case import build_cause
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.reader import Reader
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import build_cause
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, text
 

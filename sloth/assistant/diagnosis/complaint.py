@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from sloth.assistant.english.grammar import Request, parse_sentence
+from sloth.assistant.english.normalization import normalize_sentence
 from sloth.assistant.english.rules import RULES
-from sloth.assistant.english.words import normalize_sentence
 
 _WELL = r"ok|okay|fine|healthy|well|good|alright|all right|up|ready|running|working(?: properly)?"
 _CHECK = re.compile(rf"(?:is|are) (?:(?!not )\S+ ){{1,5}}(?:{_WELL})|how is (?:\S+ ){{1,3}}doing")

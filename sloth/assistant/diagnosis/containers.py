@@ -7,16 +7,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from decimal import Decimal
 
-from sloth.assistant.diagnosis.case import Case
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.certainty import SYMPTOM
+from sloth.assistant.diagnosis.container_settings import explain_file_hidden_by_mount
 from sloth.assistant.diagnosis.events import select_events_at_exit
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
+from sloth.assistant.diagnosis.missing_references import explain_broken_reference
+from sloth.assistant.diagnosis.pod_case import Case
 from sloth.assistant.diagnosis.probes import explain_probe_kill
-from sloth.assistant.diagnosis.references import explain_broken_reference
-from sloth.assistant.diagnosis.settings import explain_file_hidden_by_mount
 from sloth.assistant.diagnosis.symptoms import Symptom, describe_exit, is_about_container
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.health.logs.error_lines import ends_in_error
 from sloth.kube.workloads.quantity import format_mebibytes, parse_quantity
 from sloth.kube.workloads.view import Map, number, part, parts, text

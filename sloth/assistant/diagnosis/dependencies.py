@@ -6,7 +6,13 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.calls import (
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
+from sloth.assistant.diagnosis.cluster_reader import get_labels
+from sloth.assistant.diagnosis.environment import read_variables
+from sloth.assistant.diagnosis.logs import is_irrelevant_telemetry
+from sloth.assistant.diagnosis.network_policies import check_dns_policy
+from sloth.assistant.diagnosis.pod_case import Case, to_target
+from sloth.assistant.diagnosis.service_calls import (
     check_path_to_service,
     check_resolver,
     explain_unknown_service,
@@ -14,12 +20,6 @@ from sloth.assistant.diagnosis.calls import (
     list_services,
     reports_unanswered_call,
 )
-from sloth.assistant.diagnosis.case import Case, to_target
-from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.environment import read_variables
-from sloth.assistant.diagnosis.logs import is_irrelevant_telemetry
-from sloth.assistant.diagnosis.policies import check_dns_policy
-from sloth.assistant.diagnosis.reader import get_labels
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import part
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.assistant.diagnosis.case import Case
+from sloth.assistant.diagnosis.pod_case import Case
 from sloth.kube.workloads.view import Map, part, parts, text
 
 

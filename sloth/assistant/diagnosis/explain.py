@@ -8,26 +8,26 @@ from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Any
 
 from sloth.assistant.answer import Answer
-from sloth.assistant.diagnosis.case import CONTROL_PLANE, DNS, MACHINES
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.questions import Start, start_at_connection, start_at_drain, start_at_target, start_survey
-from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.diagnosis.tree import investigate
-from sloth.assistant.diagnosis.wording import (
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import CONTROL_PLANE, DNS, MACHINES
+from sloth.assistant.diagnosis.report_format import (
     MOST_SHOWN,
     describe_cause,
     describe_facts,
     format_detailed_answer,
     format_short_answer,
 )
-from sloth.assistant.names import Target, find_ingress, find_target
-from sloth.assistant.waiting import label_progress_step
+from sloth.assistant.diagnosis.root_causes import investigate
+from sloth.assistant.diagnosis.starting_points import Start, start_at_connection, start_at_drain, start_at_target, start_survey
+from sloth.assistant.object_lookup import Target, find_ingress, find_target
+from sloth.assistant.progress import label_progress_step
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import propose
 from sloth.fleet.scope import Scope
 from sloth.model.change import Mend, RunOperation
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 _MOST_PLANS, _MOST_OPERATIONS = 8, 2
 # Without the API an operation takes minutes to plan, and the cause is wanted now.

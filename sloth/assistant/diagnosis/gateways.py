@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from sloth.assistant.diagnosis.case import build_cause, to_target
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import Target
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import build_cause, to_target
+from sloth.assistant.object_lookup import Target
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text
 

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.assistant.diagnosis.case import WORKLOADS, to_target
-from sloth.assistant.diagnosis.reader import Reader
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import WORKLOADS, to_target
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.kube.wire import Object
-from sloth.kube.workloads.times import format_age, format_duration
-from sloth.kube.workloads.verdict import (
+from sloth.kube.workloads.object_health import (
     ENDED,
     count_pods,
     is_node_ready,
@@ -18,8 +17,9 @@ from sloth.kube.workloads.verdict import (
     read_state,
     summarize_state,
 )
+from sloth.kube.workloads.times import format_age, format_duration
 from sloth.kube.workloads.view import number, part
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 
 async def describe_subject(reader: Reader) -> str:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.case import Case
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
-from sloth.assistant.diagnosis.references import explain_missing_object
+from sloth.assistant.diagnosis.missing_references import explain_missing_object
+from sloth.assistant.diagnosis.pod_case import Case
 from sloth.assistant.diagnosis.symptoms import Symptom
-from sloth.assistant.names import find_similar_name
+from sloth.assistant.object_lookup import find_similar_name
 from sloth.kube.workloads.view import part, parts, text
 
 _LOAD = "Correct its name, or bring it to the nodes with `sloth images load`."

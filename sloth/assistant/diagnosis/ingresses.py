@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from copy import deepcopy
 from typing import Any
 
-from sloth.assistant.diagnosis.case import build_cause, build_patch_fix, build_suspicion, to_target
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.certificates import check_certificate
-from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import Target, find_similar_name
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import build_cause, build_patch_fix, build_suspicion, to_target
+from sloth.assistant.object_lookup import Target, find_similar_name
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text
 

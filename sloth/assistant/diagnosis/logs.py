@@ -11,16 +11,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.assistant.diagnosis.access import Permission, describe_bindings, is_allowed
-from sloth.assistant.diagnosis.calls import explain_failed_call
-from sloth.assistant.diagnosis.case import Case, Fix
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.certainty import GOES_ON
+from sloth.assistant.diagnosis.pod_case import Case, Fix
+from sloth.assistant.diagnosis.rbac import Permission, describe_bindings, is_allowed
 from sloth.assistant.diagnosis.scheduling import list_claims
+from sloth.assistant.diagnosis.service_calls import explain_failed_call
 from sloth.assistant.diagnosis.symptoms import find_by_name, list_containers
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.health.logs.error_lines import ErrorGroup, has_resumed_work, is_error, is_stack_frame, is_warning
-from sloth.health.logs.signs import identify_known_error, is_telemetry
+from sloth.health.logs.known_errors import identify_known_error, is_telemetry
 from sloth.kube.workloads.view import part, parts, text
 from sloth.model.change import ApplyManifests, Mend
 

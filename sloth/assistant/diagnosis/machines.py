@@ -9,16 +9,16 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 
-from sloth.assistant.diagnosis import pressure
+from sloth.assistant.diagnosis import cpu_pressure
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.waiting import NODE_SECONDS
+from sloth.assistant.progress import NODE_SECONDS
 from sloth.health.addons import judge_applications, list_applications
-from sloth.health.applications.rule import AREA
+from sloth.health.applications.rules import AREA
 from sloth.health.applications.verdict import Verdict
+from sloth.health.cluster_view import ETCD_LOG, UNREACHABLE_CODE, View
 from sloth.health.finding import RECOVER
-from sloth.health.pods import WORKLOAD_CODES
 from sloth.health.report import assess_health
-from sloth.health.view import ETCD_LOG, UNREACHABLE_CODE, View
+from sloth.health.system_pods import WORKLOAD_CODES
 from sloth.model.finding import Finding
 from sloth.model.options import Options
 from sloth.model.severity import Severity
@@ -50,13 +50,13 @@ def diagnose_machines(options: Options, *, api: bool) -> tuple[list[Cause], list
     """Return the machines' causes, the control-plane nodes' names, and the applications' verdicts. Blocks. Raises SlothError."""
     from sloth.operations.health.probe import read_health_view  # loads the SSH library, which most questions do without
 
-    view, cluster = read_health_view(options, more=_CRASHES + pressure.PROBE, api=api, patience=NODE_SECONDS)
+    view, cluster = read_health_view(options, more=_CRASHES + cpu_pressure.PROBE, api=api, patience=NODE_SECONDS)
     members = frozenset(name for name in view.names if cluster.record.node(name).joined)
     causes = find_machine_causes(DiagnosisInput(view=view, members=members, stopped=view.stopped))
     causes = _mark_slow_nodes_uncertain(view, causes)
     holder = state_of(options, cluster.spec.name).holder if causes else ""
-    causes = pressure.add_cpu_pressure_causes(
-        add_lock_holder_evidence(causes, holder), {x: view.fact(x).get(pressure.FACT) for x in view.names}
+    causes = cpu_pressure.add_cpu_pressure_causes(
+        add_lock_holder_evidence(causes, holder), {x: view.fact(x).get(cpu_pressure.FACT) for x in view.names}
     )
     return causes + list_unchecked(view, api=api), [each.name for each in view.servers], judge_applications(view)
 

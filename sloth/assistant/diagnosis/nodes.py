@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import re
 
-from sloth.assistant.diagnosis.case import MACHINES, WORKLOADS, build_cause, build_patch_fix, build_suspicion, to_target
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
+from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists
+from sloth.assistant.diagnosis.network_policies import DNS_PODS
+from sloth.assistant.diagnosis.pod_case import MACHINES, WORKLOADS, build_cause, build_patch_fix, build_suspicion, to_target
 from sloth.assistant.diagnosis.pods import examine_pods
-from sloth.assistant.diagnosis.policies import DNS_PODS
-from sloth.assistant.diagnosis.reader import Reader, gather_lists
-from sloth.assistant.diagnosis.running import inspect_running_pods
+from sloth.assistant.diagnosis.running_pods import inspect_running_pods
 from sloth.assistant.diagnosis.scheduling import explain_cordon, list_deliberate_taints
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.assistant.probing.kubelet import probe_kubelet
-from sloth.health.pods import CONTROLLERS
-from sloth.health.system import find_dns_outage
+from sloth.health.system_pods import CONTROLLERS
+from sloth.health.system_workloads import find_dns_outage
 from sloth.kube.kstatus import has_ready_condition, index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import count_pods
+from sloth.kube.workloads.object_health import count_pods
 from sloth.kube.workloads.view import number, part, text
 
 _PRESSURES = {

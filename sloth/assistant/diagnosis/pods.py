@@ -8,23 +8,22 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.assistant.diagnosis import scheduling
-from sloth.assistant.diagnosis.case import SETTLING_SECONDS, Case, find_owner
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.certainty import REPLACED
+from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists
 from sloth.assistant.diagnosis.containers import explain_crash, explain_start_failure, explain_tiny_memory_limit
+from sloth.assistant.diagnosis.generic_rules import examine_deletion
 from sloth.assistant.diagnosis.images import explain_pull_failure
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
-from sloth.assistant.diagnosis.objects import examine_deletion
+from sloth.assistant.diagnosis.missing_references import explain_broken_reference
+from sloth.assistant.diagnosis.pod_case import SETTLING_SECONDS, Case, find_owner
 from sloth.assistant.diagnosis.probes import explain_unready
-from sloth.assistant.diagnosis.reader import Reader, gather_lists
-from sloth.assistant.diagnosis.references import explain_broken_reference
 from sloth.assistant.diagnosis.rollouts import relate_causes_to_rollout
 from sloth.assistant.diagnosis.symptoms import Symptom, find_pod_symptoms
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.kube.kstatus import has_ready_condition, index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.verdict import (
+from sloth.kube.workloads.object_health import (
     find_blocking_init_container,
     is_leftover_pod,
     is_sick,
@@ -32,6 +31,7 @@ from sloth.kube.workloads.verdict import (
     list_crash_looping,
     summarize_state,
 )
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.view import Map, part, parts, text
 
 _MOST_GROUPS = 60  # each costs requests for events and logs

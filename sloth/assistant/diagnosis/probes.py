@@ -9,16 +9,16 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.case import Case
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.certainty import EARLIER_RUN, UNDECLARED
 from sloth.assistant.diagnosis.events import STOPPED, are_throttled, select_events_at_exit, select_events_while_unready
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
+from sloth.assistant.diagnosis.pod_case import Case
 from sloth.assistant.diagnosis.ports import HANDLERS, get_probe_port, list_declared_ports, resolve_port
 from sloth.assistant.diagnosis.sockets import find_listening_ports
 from sloth.assistant.diagnosis.symptoms import is_about_container
-from sloth.health.logs.rates import PROBES
-from sloth.kube.workloads.verdict import list_sidecars
+from sloth.health.logs.error_rates import PROBES
+from sloth.kube.workloads.object_health import list_sidecars
 from sloth.kube.workloads.view import Map, number, part, text
 
 _BAD_REQUEST = "A probe sends the pod's address as Host: allow it, or set Host in httpHeaders. A TLS port needs `scheme: HTTPS`."

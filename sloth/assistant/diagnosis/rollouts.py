@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.case import SETTLING_SECONDS, Case, build_patch, get_pod_template
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.reader import get_labels
+from sloth.assistant.diagnosis.cluster_reader import get_labels
+from sloth.assistant.diagnosis.pod_case import SETTLING_SECONDS, Case, build_patch, get_pod_template
 from sloth.assistant.diagnosis.symptoms import find_by_name, list_containers
-from sloth.fleet.plans.app_parts import identify_app_workload
+from sloth.fleet.plans.app_workloads import identify_app_workload
 from sloth.kube.workloads import revisions
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.view import Map, number, part, text
 from sloth.model.change import Mend
 

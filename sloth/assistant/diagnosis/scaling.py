@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.case import (
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
+from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import (
     Case,
     build_cause,
     build_patch_fix,
@@ -13,14 +16,11 @@ from sloth.assistant.diagnosis.case import (
     get_pod_template,
     to_target,
 )
-from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
-from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.traffic import check_selects_pods
-from sloth.assistant.names import Target, find_similar_name
+from sloth.assistant.object_lookup import Target, find_similar_name
 from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.budgets import OWN_WORKLOADS, allowed, is_operator_managed
+from sloth.kube.workloads.disruption_budgets import OWN_WORKLOADS, allowed, is_operator_managed
 from sloth.kube.workloads.view import number, part, parts, text
 from sloth.model.change import Mend, RunOperation
 

@@ -11,16 +11,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from decimal import Decimal
 
-from sloth.assistant.diagnosis.case import CONTROL_PLANE, SETTLING_SECONDS, Case, Fix, build_cause, build_patch_fix, to_target
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
-from sloth.assistant.diagnosis.reader import Reader, get_labels
-from sloth.assistant.diagnosis.references import explain_broken_reference
-from sloth.assistant.names import Target, find_similar_name
+from sloth.assistant.diagnosis.cluster_reader import Reader, get_labels
+from sloth.assistant.diagnosis.missing_references import explain_broken_reference
+from sloth.assistant.diagnosis.pod_case import CONTROL_PLANE, SETTLING_SECONDS, Case, Fix, build_cause, build_patch_fix, to_target
+from sloth.assistant.object_lookup import Target, find_similar_name
 from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import build_cordon_patch
+from sloth.kube.workloads.object_health import read_state
+from sloth.kube.workloads.pod_resources import sum_resource
 from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, parse_quantity
-from sloth.kube.workloads.requests import sum_resource
-from sloth.kube.workloads.verdict import read_state
 from sloth.kube.workloads.view import Map, part, parts, text
 from sloth.model import node_selection
 from sloth.model.change import Mend, RunOperation

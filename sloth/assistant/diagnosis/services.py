@@ -8,7 +8,16 @@ from collections.abc import Sequence
 from copy import deepcopy
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.case import (
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
+from sloth.assistant.diagnosis.certainty import UNDECLARED
+from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists, get_labels
+from sloth.assistant.diagnosis.network_policies import (
+    list_isolating_policies,
+    list_service_pods,
+    resolve_target_port,
+    rule_allows_port,
+)
+from sloth.assistant.diagnosis.pod_case import (
     WORKLOADS,
     build_cause,
     build_patch_fix,
@@ -17,20 +26,16 @@ from sloth.assistant.diagnosis.case import (
     get_pod_template,
     to_target,
 )
-from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.certainty import UNDECLARED
-from sloth.assistant.diagnosis.policies import list_isolating_policies, list_service_pods, resolve_target_port, rule_allows_port
 from sloth.assistant.diagnosis.ports import get_probe_port, list_declared_ports
-from sloth.assistant.diagnosis.reader import Reader, gather_lists, get_labels
 from sloth.assistant.diagnosis.sockets import ListeningPorts, find_listening_ports
 from sloth.assistant.diagnosis.symptoms import list_containers
 from sloth.assistant.diagnosis.traffic import check_external_name, check_routing
 from sloth.assistant.diagnosis.workloads import list_pods_of
-from sloth.assistant.names import find_similar_name
-from sloth.health.logs.rates import PROBES
+from sloth.assistant.object_lookup import find_similar_name
+from sloth.health.logs.error_rates import PROBES
 from sloth.kube.wire import Object
 from sloth.kube.workloads.load_balancers import explain_missing_address
-from sloth.kube.workloads.verdict import read_state, summarize_state
+from sloth.kube.workloads.object_health import read_state, summarize_state
 from sloth.kube.workloads.view import Map, part, parts, text
 
 

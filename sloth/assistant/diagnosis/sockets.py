@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.assistant.diagnosis.cause import Evidence, create_evidence
+from sloth.assistant.diagnosis.cluster_reader import Reader
 from sloth.assistant.diagnosis.ports import find_logged_listen_ports
-from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.probing.outcome import ProbeTimeout
 from sloth.assistant.probing.pods import Socket
 from sloth.errors import ConnectError, SlothError

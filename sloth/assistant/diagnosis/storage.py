@@ -6,11 +6,11 @@ import json
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.case import SETTLING_SECONDS, build_cause, build_patch_fix, build_suspicion, to_target
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.diagnosis.released import describe_volume, explain_released_volume
-from sloth.assistant.names import find_similar_name
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import SETTLING_SECONDS, build_cause, build_patch_fix, build_suspicion, to_target
+from sloth.assistant.diagnosis.released_volumes import describe_volume, explain_released_volume
+from sloth.assistant.object_lookup import find_similar_name
 from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import parse_quantity

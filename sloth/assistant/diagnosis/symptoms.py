@@ -11,7 +11,7 @@ from typing import Literal
 
 from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import evaluate_container, is_sick, list_container_statuses, summarize_state
+from sloth.kube.workloads.object_health import evaluate_container, is_sick, list_container_statuses, summarize_state
 from sloth.kube.workloads.view import Map, part, parts, text
 
 Branch = Literal["gate", "scheduling", "eviction", "image", "crash", "start", "probe", "mount", "sandbox", "failure", "refusal"]

@@ -6,14 +6,14 @@ import json
 import re
 from collections.abc import Sequence
 
-from sloth.assistant.diagnosis.case import build_cause, build_suspicion, find_owner, to_target
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
-from sloth.assistant.diagnosis.policies import resolve_target_port
+from sloth.assistant.diagnosis.cluster_reader import Reader, get_labels
+from sloth.assistant.diagnosis.network_policies import resolve_target_port
+from sloth.assistant.diagnosis.pod_case import build_cause, build_suspicion, find_owner, to_target
 from sloth.assistant.diagnosis.ports import list_declared_ports
-from sloth.assistant.diagnosis.reader import Reader, get_labels
 from sloth.assistant.diagnosis.symptoms import list_containers
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text
 

@@ -8,7 +8,11 @@ from dataclasses import replace
 
 from sloth.assistant.diagnosis import scheduling
 from sloth.assistant.diagnosis.admission import explain_refusal
-from sloth.assistant.diagnosis.case import (
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
+from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.network_policies import list_service_pods
+from sloth.assistant.diagnosis.pod_case import (
     CONTROL_PLANE,
     SETTLING_SECONDS,
     WORKLOADS,
@@ -20,23 +24,19 @@ from sloth.assistant.diagnosis.case import (
     get_pod_template,
     to_target,
 )
-from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
 from sloth.assistant.diagnosis.pods import examine_pods
-from sloth.assistant.diagnosis.policies import list_service_pods
-from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.rollouts import relate_causes_to_rollout
 from sloth.assistant.diagnosis.symptoms import find_workload_symptoms
 from sloth.assistant.diagnosis.traffic import check_governing_service
 from sloth.health.addons import HOLD_LABEL, name_owning_entry
 from sloth.kube.kstatus import health, index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.job_runs import measure_hung_run_age
+from sloth.kube.workloads.object_health import read_state, summarize_state
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.owners import is_controlled_by
 from sloth.kube.workloads.problems import find_problem
-from sloth.kube.workloads.runs import measure_hung_run_age
 from sloth.kube.workloads.times import format_duration
-from sloth.kube.workloads.verdict import read_state, summarize_state
 from sloth.kube.workloads.view import number, part, parts, text
 from sloth.model.severity import Severity
 

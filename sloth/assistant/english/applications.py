@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.assistant.english.grammar import FILLER_WORDS, QUESTION_WORDS, compile_word_pattern
+from sloth.assistant.english.normalization import correct_typo, normalize_sentence
 from sloth.assistant.english.question_rules import BROKEN
 from sloth.assistant.english.tasks import Task, find_task
-from sloth.assistant.english.words import correct_typo, normalize_sentence
 from sloth.health.applications.verdict import Verdict
 
 # The earlier topic wins: `did the backup fail` is about backups.

@@ -12,7 +12,7 @@ from difflib import get_close_matches
 from functools import cache, lru_cache
 from typing import Literal
 
-from sloth.assistant.english.words import SPACE, correct_typo, normalize_sentence, split_namespace
+from sloth.assistant.english.normalization import SPACE, correct_typo, normalize_sentence, split_namespace
 
 MAX_SENTENCE_LENGTH, _MOST_WORDS = 500, 40
 FILLER_WORDS = "the|my|our|of|for|on|in|please|named|called"

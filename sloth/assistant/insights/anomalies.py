@@ -8,14 +8,14 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from sloth.analytics.anomalies import MIN_DAYS, Anomaly, count_sampled_days, find_anomalies
-from sloth.analytics.history import DAY, HOUR, History, Series
-from sloth.assistant.insights.evidence import Evidence
+from sloth.analytics.usage_history import DAY, HOUR, History, Series
+from sloth.assistant.insights.cluster_data import Evidence
+from sloth.assistant.insights.common_fixes import build_add_nodes_fix, build_rollout_fix
 from sloth.assistant.insights.findings import Chart, Report, Unit
-from sloth.assistant.insights.mends import build_add_nodes_fix, build_rollout_fix
-from sloth.assistant.insights.text import format_amount
+from sloth.assistant.insights.report_format import format_amount
 from sloth.fleet.timeline import Change, read_changes
 from sloth.kube.workloads.owners import Key
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 from sloth.terminal.times import age
 
 # The name and unit of a series, and the smallest excess that matters if it has no total.

@@ -15,19 +15,19 @@ from sloth.analytics.capacity import (
     simulate_each_node_failure,
     simulate_node_failure,
 )
+from sloth.analytics.cluster_snapshot import Pod, Snapshot, read_pod, sum_pod_resources
 from sloth.analytics.limit_ranges import LimitRanges
-from sloth.analytics.snapshot import Pod, Snapshot, read_pod, sum_pod_resources
-from sloth.assistant.insights.evidence import Evidence, RecordedCluster
+from sloth.assistant.insights.cluster_data import Evidence, RecordedCluster
+from sloth.assistant.insights.common_fixes import build_add_nodes_fix, can_edit_workload
 from sloth.assistant.insights.findings import Report
-from sloth.assistant.insights.mends import build_add_nodes_fix, can_edit_workload
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.kube.workloads.owners import WORKLOADS, Key, format_key
 from sloth.kube.workloads.quantity import is_quantity, parse_quantity
 from sloth.kube.workloads.view import part, parts
 from sloth.model.change import Mend, PatchObject
-from sloth.model.words import format_short_list, pluralize
+from sloth.model.text_formatting import format_short_list, pluralize
 
 _MOST_NEW, _MOST_NAMED = 10, 8
 _QUICK_SECONDS = 30  # of a toleration

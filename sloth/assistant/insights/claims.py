@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from sloth.analytics.history import History, Series, choose_longer_series
+from sloth.analytics.usage_history import History, Series, choose_longer_series
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import parse_quantity

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 
+from sloth.analytics.cluster_snapshot import PRICE_ANNOTATION
 from sloth.analytics.cost import Cost, Grouping, divide_cost
-from sloth.analytics.snapshot import PRICE_ANNOTATION
-from sloth.assistant.insights.evidence import Evidence
-from sloth.model.words import format_short_list
+from sloth.assistant.insights.cluster_data import Evidence
+from sloth.model.text_formatting import format_short_list
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -7,9 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from sloth.analytics.cluster_snapshot import Snapshot, read_amounts
 from sloth.analytics.forecast import HORIZON, find_daily_peaks, forecast_time_to_limit
-from sloth.analytics.history import DAY, Series
-from sloth.analytics.limits import (
+from sloth.analytics.usage_history import DAY, Series
+from sloth.analytics.usage_limits import (
     ETCD_QUOTA,
     ETCD_QUOTA_FLAG,
     MAX_ETCD_QUOTA,
@@ -17,19 +18,18 @@ from sloth.analytics.limits import (
     find_eviction_limit,
     list_eviction_thresholds,
 )
-from sloth.analytics.snapshot import Snapshot, read_amounts
 from sloth.assistant.insights.claims import build_expansion_fix, find_claim_usage
-from sloth.assistant.insights.evidence import Evidence, RecordedCluster, UsageHistory
+from sloth.assistant.insights.cluster_data import Evidence, RecordedCluster, UsageHistory
+from sloth.assistant.insights.common_fixes import build_add_nodes_fix, build_rollout_fix
 from sloth.assistant.insights.findings import Chart, Report, SeriesForecast, Unit
-from sloth.assistant.insights.mends import build_add_nodes_fix, build_rollout_fix
-from sloth.assistant.insights.text import format_amount, format_series_name, format_time_until_full
+from sloth.assistant.insights.report_format import format_amount, format_series_name, format_time_until_full
 from sloth.kube import EVERYWHERE
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.owners import WORKLOADS, Key, format_key
 from sloth.kube.workloads.view import part, text
 from sloth.model.change import EditSpec, Mend
-from sloth.model.words import format_short_list, pluralize
+from sloth.model.text_formatting import format_short_list, pluralize
 
 _UNITS: dict[str, Unit] = {"disk": "bytes", "inodes": "count", "memory": "bytes", "pods": "count", "etcd": "bytes"}
 _URGENT_DAYS = 7  # days

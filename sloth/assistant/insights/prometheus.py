@@ -7,9 +7,9 @@ import math
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
 
-from sloth.analytics.history import DAY, HOUR, SPAN, ContainerDay, History, NodeHistory, Point, Series
-from sloth.analytics.sizes import LAST_DAYS
-from sloth.assistant.diagnosis.reader import Reader
+from sloth.analytics.rightsizing import LAST_DAYS
+from sloth.analytics.usage_history import DAY, HOUR, SPAN, ContainerDay, History, NodeHistory, Point, Series
+from sloth.assistant.diagnosis.cluster_reader import Reader
 from sloth.errors import SlothError
 from sloth.kube.wire import Object, Request
 from sloth.kube.workloads.view import part, parts

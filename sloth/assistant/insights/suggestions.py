@@ -6,9 +6,9 @@ import asyncio
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from sloth.analytics.history import DAY, ContainerDay
+from sloth.analytics.cluster_snapshot import Pod
 from sloth.analytics.limit_ranges import LimitRanges
-from sloth.analytics.sizes import (
+from sloth.analytics.rightsizing import (
     MIB,
     MIN_DAYS,
     TARGET,
@@ -19,17 +19,17 @@ from sloth.analytics.sizes import (
     recommend_autoscaler,
     recommend_requests,
 )
-from sloth.analytics.snapshot import Pod
-from sloth.assistant.insights.evidence import Evidence
+from sloth.analytics.usage_history import DAY, ContainerDay
+from sloth.assistant.insights.cluster_data import Evidence
+from sloth.assistant.insights.common_fixes import can_edit_workload
 from sloth.assistant.insights.findings import Report
-from sloth.assistant.insights.mends import can_edit_workload
-from sloth.assistant.insights.pools import suggest_pool_savings
+from sloth.assistant.insights.pool_sizing import suggest_pool_savings
 from sloth.kube.wire import Object
 from sloth.kube.workloads.owners import WORKLOADS, Key, build_object_key, format_key
-from sloth.kube.workloads.requests import list_long_running_containers
+from sloth.kube.workloads.pod_resources import list_long_running_containers
 from sloth.kube.workloads.view import Map, part, parts
 from sloth.model.change import ApplyManifests, Mend, PatchObject
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 
 async def report_suggestions(evidence: Evidence) -> Report:

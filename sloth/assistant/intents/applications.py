@@ -12,12 +12,12 @@ from sloth.assistant.applications import describe_applications, list_application
 from sloth.assistant.diagnosis.applications import part_to_target
 from sloth.assistant.english.applications import ApplicationQuestion, parse_application_question
 from sloth.assistant.english.grammar import MAX_SENTENCE_LENGTH, Request
-from sloth.assistant.english.words import split_clauses
+from sloth.assistant.english.normalization import split_clauses
 from sloth.assistant.intents.complaints import describes_fault, starts_with_change_verb
+from sloth.assistant.intents.handlers import INTENTS
 from sloth.assistant.intents.mentions import find_mentions
 from sloth.assistant.intents.question import Question
-from sloth.assistant.intents.table import INTENTS
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.errors import SlothError, UsageError
 from sloth.health.applications.verdict import Verdict
 from sloth.health.observation import Process

@@ -5,10 +5,10 @@ from __future__ import annotations
 from sloth.assistant.answer import Answer
 from sloth.assistant.intents.question import NotUnderstoodError, Question
 from sloth.assistant.intents.workloads import build_patch, parse_key_value_pairs
-from sloth.assistant.names import find_similar_name
-from sloth.fleet.plans.part import refuse_change
+from sloth.assistant.object_lookup import find_similar_name
+from sloth.fleet.plans.planned_change import refuse_change
 from sloth.model.change import DeleteObject, RunOperation
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 _OPERATIONS = {
     "undo": ("undo", "Undo the last change"),
@@ -64,7 +64,7 @@ async def propose_pool_resize(question: Question) -> Answer:
 
 
 async def propose_addon_install(question: Question) -> Answer:
-    from sloth.catalogue.folder import catalogue
+    from sloth.addon_manager.definition import catalogue
 
     typed, known = question.request.words.replace(" ", "-"), [each.name for each in catalogue()]
     name = typed if typed in known else find_similar_name(typed, known)

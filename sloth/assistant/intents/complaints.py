@@ -9,9 +9,9 @@ from sloth.assistant.answer import Answer
 from sloth.assistant.diagnosis.complaint import Complaint
 from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.assistant.english.grammar import Request, restore_spaces
+from sloth.assistant.english.normalization import normalize_sentence, split_clauses
 from sloth.assistant.english.question_rules import BROKEN
-from sloth.assistant.english.words import normalize_sentence, split_clauses
-from sloth.assistant.intents.choices import format_target
+from sloth.assistant.intents.did_you_mean import format_target
 from sloth.assistant.intents.mentions import Mentions
 from sloth.assistant.intents.question import Question
 

@@ -6,8 +6,8 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from sloth.assistant.answer import Answer
+from sloth.assistant.intents.object_questions import build_table_answer, find_kind, parse_time_span
 from sloth.assistant.intents.question import WORKLOADS, NotUnderstoodError, Question
-from sloth.assistant.intents.reading import build_table_answer, find_kind, parse_time_span
 from sloth.assistant.intents.workloads import parse_resource_amount
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope

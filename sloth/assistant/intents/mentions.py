@@ -6,8 +6,8 @@ import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from sloth.assistant.english.words import list_mentioned_namespaces, normalize_sentence
-from sloth.assistant.names import DEFAULT_KINDS, Target, find_builtin_resource, list_targets, may_namespace_exist
+from sloth.assistant.english.normalization import list_mentioned_namespaces, normalize_sentence
+from sloth.assistant.object_lookup import DEFAULT_KINDS, Target, find_builtin_resource, list_targets, may_namespace_exist
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE

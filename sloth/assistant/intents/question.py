@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from sloth.assistant.answer import Answer
 from sloth.assistant.english.grammar import Request
-from sloth.assistant.names import Target, find_target, matches_named_kind
+from sloth.assistant.object_lookup import Target, find_target, matches_named_kind
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.kube.wire import Object

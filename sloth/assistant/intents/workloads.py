@@ -8,15 +8,15 @@ from collections.abc import Mapping
 from decimal import Decimal
 from typing import Any
 
+from sloth.addon_manager.render import LABEL
 from sloth.assistant.answer import Answer
 from sloth.assistant.english.grammar import restore_spaces
 from sloth.assistant.intents.question import WORKLOADS, NotUnderstoodError, Question
-from sloth.assistant.names import Target, find_target
-from sloth.catalogue.render import LABEL
-from sloth.fleet.plans.app_parts import identify_app_workload
-from sloth.fleet.plans.part import refuse_change
+from sloth.assistant.object_lookup import Target, find_target
+from sloth.fleet.plans.app_workloads import identify_app_workload
+from sloth.fleet.plans.planned_change import refuse_change
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.quantity import parse_quantity
 from sloth.model.change import ApplyManifests, DeleteObject, PatchObject, RunOperation
 

@@ -11,17 +11,17 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sloth.assistant.answer import Answer
-from sloth.assistant.model.budget import Budget, measure_json_bytes, truncate_middle
 from sloth.assistant.model.client import ModelClient
-from sloth.assistant.model.refusals import ContextOverflow
 from sloth.assistant.model.reply import Call, Message, Reply
+from sloth.assistant.model.server_errors import ContextOverflow
 from sloth.assistant.model.settings import Model
+from sloth.assistant.model.token_budget import Budget, measure_json_bytes, truncate_middle
 from sloth.assistant.tools.definitions import TOOLS
 from sloth.assistant.tools.toolbox import INSTRUCTIONS, Result, Toolbox
 from sloth.errors import UsageError
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.scope import Scope
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 MOST_TURNS, MOST_CALLS = 12, 8  # requests for a question, and calls in a request
 _MOST_REPEATS = _MOST_MISTAKES = _MOST_OVERFLOWS = 3

@@ -13,12 +13,12 @@ from typing import Any
 
 import httpx2
 
-from sloth.assistant.model.refusals import build_server_error, is_transient_error
 from sloth.assistant.model.reply import Message, Reply
+from sloth.assistant.model.server_errors import build_server_error, is_transient_error
 from sloth.assistant.model.settings import Model
 from sloth.errors import ConnectError, UsageError
 from sloth.net.no_proxy import bypasses_proxy
-from sloth.net.trust import create_tls_context
+from sloth.net.tls_trust import create_tls_context
 
 ATTEMPTS = 3
 _LONGEST_WAIT = 30  # seconds; a person is waiting

@@ -11,7 +11,7 @@ from sloth.contracts.secret_ref import resolve
 from sloth.errors import SlothError, UsageError
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError
-from sloth.model import own_secrets
+from sloth.model import secret_variables
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import AssistantSpec, ModelSpec
 from sloth.net.no_proxy import is_loopback
@@ -76,7 +76,7 @@ def _read_model_from_environment() -> ModelSpec | None:
     if tokens and not (tokens.isdecimal() and int(tokens) >= 2048):
         summary = f"{_TOKENS} must be a number of tokens, at least 2048"
         raise UsageError("assistant/model-settings", summary, hint=f"export {_TOKENS}={_CONTEXT}")
-    key = Reference({"env": _KEY}, resolve) if own_secrets.get_environment_with_secrets().get(_KEY, "").strip() else None
+    key = Reference({"env": _KEY}, resolve) if secret_variables.get_environment_with_secrets().get(_KEY, "").strip() else None
     return ModelSpec(url=url, name=name, key=key, context=int(tokens or 0))
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from sloth.assistant.probing.outcome import build_probe_error
-from sloth.assistant.waiting import read_machines_with_timeout
+from sloth.assistant.progress import read_machines_with_timeout
 from sloth.fleet.scope import Scope
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
@@ -64,7 +64,7 @@ async def read_journal(scope: Scope, node: str, unit: Unit = "kubelet") -> list[
 
 def _run_journal_phase(options: Options, phase: _ReadJournal) -> None:
     # These load the SSH library, which most questions do without.
-    from sloth.phases.looks import connect_phases
+    from sloth.phases.discovery import connect_phases
     from sloth.runtime.context import run_context
     from sloth.runtime.spec import load_selected_spec
 

@@ -14,7 +14,7 @@ from sloth.assistant.probing.outcome import Outcome, ProbeTimeout, build_probe_e
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.model.bookkeeping import mark_as_probes
+from sloth.model.internal_requests import mark_as_probes
 
 _TIMEOUT, _MOST_BYTES, _MOST_SOCKETS = 15, 256 << 10, 200
 _TIMED_OUT, _NOT_EXECUTABLE, _NOT_FOUND, _TERMINATED = 124, 126, 127, 143

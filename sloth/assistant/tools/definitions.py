@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 from msgspec import Meta
 
-from sloth.assistant import insights, reading
+from sloth.assistant import cluster_queries, insights
 from sloth.assistant.answer import Answer
 from sloth.assistant.applications import describe_applications, list_applications
 from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.assistant.drift import find_drift
 from sloth.assistant.english.grammar import Request
-from sloth.assistant.intents.facts import list_permitted_subjects, show_resource_usage
+from sloth.assistant.intents.cluster_questions import list_permitted_subjects, show_resource_usage
 from sloth.assistant.intents.insights import show_changes
 from sloth.assistant.intents.question import WITH_LOGS, Question
 from sloth.assistant.log_search import LogSearch, parse_seconds_ago, search_logs
-from sloth.assistant.names import Target, find_target
+from sloth.assistant.object_lookup import Target, find_target
 from sloth.assistant.scan import build_scan_answer
+from sloth.assistant.tools.account_permissions import check_account_permission
 from sloth.assistant.tools.patches import read_patch
 from sloth.assistant.tools.probing import probe
-from sloth.assistant.tools.rights import check_account_permission
 from sloth.assistant.tools.tool import Tool, ToolContext
 from sloth.errors import UsageError
 from sloth.fleet.plans.operations import OPERATIONS
@@ -52,13 +52,13 @@ def _register_tool(function: Callable[..., Awaitable[Answer]]) -> None:
 @_register_tool
 async def look(access: ToolContext, kind: Name, namespace: str = "", labels: str = "") -> Answer:
     """List objects of a kind, such as pods, with labels and nodes. Without a namespace: in all."""
-    return await reading.list_as_table(access.scope, kind, namespace, labels=labels, wide=True)
+    return await cluster_queries.list_as_table(access.scope, kind, namespace, labels=labels, wide=True)
 
 
 @_register_tool
 async def describe(access: ToolContext, kind: Name, name: Name, namespace: str = "") -> Answer:
     """One object as YAML, with its events."""
-    return await reading.describe_object(access.scope, kind, name, namespace, env=access.env, output=access.logs)
+    return await cluster_queries.describe_object(access.scope, kind, name, namespace, env=access.env, output=access.logs)
 
 
 @_register_tool
@@ -97,7 +97,7 @@ async def logs(
 @_register_tool
 async def events(access: ToolContext, namespace: str = "", *, warnings: bool = False) -> Answer:
     """Recent events; optionally only warnings."""
-    return await reading.list_events(access.scope, namespace, warnings=warnings)
+    return await cluster_queries.list_events(access.scope, namespace, warnings=warnings)
 
 
 @_register_tool
@@ -131,7 +131,7 @@ async def changes(access: ToolContext, namespace: str = "", name: str = "", sinc
 @_register_tool
 async def health(access: ToolContext) -> Answer:
     """State of nodes, etcd, mesh, disks and certificates."""
-    answer = await reading.check_health(access.scope)
+    answer = await cluster_queries.check_health(access.scope)
     verdict, *rows = answer.text.splitlines()  # the end of a long result is cut off
     return replace(answer, text="\n".join([verdict, "Not checked: workloads and custom objects. The tool why does that.", *rows]))
 

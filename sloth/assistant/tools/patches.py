@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.assistant.names import Target
+from sloth.assistant.object_lookup import Target
 from sloth.errors import UsageError
 from sloth.files import go_yaml
 from sloth.files.yaml_nodes import TooLarge, UnreadableYaml

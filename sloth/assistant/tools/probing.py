@@ -8,10 +8,10 @@ from typing import Annotated, Literal
 from msgspec import Meta
 
 from sloth.assistant.answer import Answer
-from sloth.assistant.diagnosis.case import WORKLOADS
-from sloth.assistant.diagnosis.reader import Reader
+from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.pod_case import WORKLOADS
 from sloth.assistant.diagnosis.workloads import list_pods_of
-from sloth.assistant.names import find_target
+from sloth.assistant.object_lookup import find_target
 from sloth.assistant.probing.journal import Unit, read_journal
 from sloth.assistant.probing.kubelet import probe_kubelet
 from sloth.assistant.probing.outcome import build_probe_error
@@ -22,7 +22,7 @@ from sloth.fleet.scope import Scope
 from sloth.health.logs.error_lines import group_errors
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import part
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 _MOST_ERRORS, _LAST_LINES = 10, 20
 

@@ -12,7 +12,7 @@ import msgspec
 
 from sloth.assistant.answer import Answer
 from sloth.errors import UsageError
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.fleet.scope import Scope
 
 

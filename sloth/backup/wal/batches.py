@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from sloth.backup.keys import check_signature
+from sloth.backup.location import BackupLocation
 from sloth.backup.names import ARCHIVE
-from sloth.backup.place import BackupLocation
 from sloth.errors import KubernetesError
 from sloth.model.volume import VolumeCopy
 

@@ -6,10 +6,10 @@ from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from sloth.backup.certificate import compute_fingerprint
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import get_keyring
+from sloth.backup.integrity import Row, StoredVolumeBackup, list_intact_volume_backups
+from sloth.backup.location import BackupLocation
 from sloth.backup.retention import DAY, HOUR, WEEK
-from sloth.backup.state import Row, StoredVolumeBackup, list_intact_volume_backups
+from sloth.backup.state_entries import get_keyring
 from sloth.backup.wal.batches import Batch, list_archives, list_batches, read_chain
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy

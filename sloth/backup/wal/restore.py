@@ -11,13 +11,13 @@ from datetime import UTC, datetime
 from functools import partial
 
 from sloth.backup.age_header import make_one_time_key
-from sloth.backup.cms import DecryptionError
-from sloth.backup.place import BackupLocation
+from sloth.backup.cms_decryption import DecryptionError
+from sloth.backup.location import BackupLocation
 from sloth.backup.wal.batches import Batch
-from sloth.backup.wal.moment import Replay
+from sloth.backup.wal.recovery_target import Replay
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
-from sloth.model.words import format_timestamp
+from sloth.model.text_formatting import format_timestamp
 
 _HEADER_BYTES = 1024  # enough for the age header of an RSA key
 _BATCHES_PER_STEP = 100

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 
-from sloth.backup.state import StoredVolumeBackup
+from sloth.backup.integrity import StoredVolumeBackup
 from sloth.model.record import Record
 
 _KEY = "rewinds"

@@ -11,12 +11,12 @@ import typer
 from sloth.cli.command_line import split_at_double_dash
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
 from sloth.runtime.command import ClusterCommand, subcommand
-from sloth.runtime.destructive import run_destructive
+from sloth.runtime.destructive_commands import run_destructive
 from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 if TYPE_CHECKING:
-    from sloth.cli.app.access import Access
+    from sloth.cli.app.kubeconfig_access import Access
 
 _YEAR = 365 * 86400.0
 Name = Annotated[str, typer.Argument(metavar="[NAME]", help="The application. Default: the only one.", show_default=False)]
@@ -102,10 +102,10 @@ def _register_version_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Deploy an image: migration, site, workers and jobs. It is kept until you edit `image` in the spec."""
-        from sloth.cli.app.access import find_kube_target
+        from sloth.cli.app.kubeconfig_access import find_kube_target
 
         if target := find_kube_target(options, _build_access_options(kubeconfig, context, namespace)):
-            from sloth.cli.app.namespaced import deploy_image
+            from sloth.cli.app.kubeconfig_deploy import deploy_image
 
             work = partial(deploy_image, target=target, name=name, image=image, lose_volumes=lose_volumes)
         else:
@@ -129,10 +129,10 @@ def _register_version_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Take site, workers and jobs back to the previous deploy. No migration is undone."""
-        from sloth.cli.app.access import find_kube_target
+        from sloth.cli.app.kubeconfig_access import find_kube_target
 
         if target := find_kube_target(options, _build_access_options(kubeconfig, context, namespace)):
-            from sloth.cli.app.namespaced import roll_back_image
+            from sloth.cli.app.kubeconfig_deploy import roll_back_image
 
             needs_history = bool(to or secrets)
             work = partial(
@@ -151,7 +151,7 @@ def _register_pod_commands(group: typer.Typer) -> None:
         options: Options, name: Name = "", *, kubeconfig: Kubeconfig = None, context: Context = "", namespace: Namespace = ""
     ) -> Outcome:
         """Replace the pods of the site and its workers, in the version that runs."""
-        from sloth.cli.app.namespaced import restart_app
+        from sloth.cli.app.kubeconfig_deploy import restart_app
 
         return restart_app(options, name, _build_access_options(kubeconfig, context, namespace))
 
@@ -160,7 +160,7 @@ def _register_pod_commands(group: typer.Typer) -> None:
         options: Options, words: Words = None, *, kubeconfig: Kubeconfig = None, context: Context = "", namespace: Namespace = ""
     ) -> Outcome:
         """Run a command in a new pod with the site's image, variables and files, and exit with its exit code."""
-        from sloth.cli.app.one_off import run_in_new_pod
+        from sloth.cli.app.one_off_job import run_in_new_pod
 
         return run_in_new_pod(
             options, *_split_at_double_dash(options, words), _build_access_options(kubeconfig, context, namespace)
@@ -177,7 +177,7 @@ def _register_pod_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Run a command in a pod that serves, and exit with its exit code."""
-        from sloth.cli.app.pods import run_in_pod
+        from sloth.cli.app.logs_and_exec import run_in_pod
 
         return run_in_pod(
             options,
@@ -223,7 +223,7 @@ def _register_credential_commands(group: typer.Typer) -> None:
 
 
 def _build_access_options(kubeconfig: Path | None, context: str, namespace: str) -> Access:
-    from sloth.cli.app.access import Access
+    from sloth.cli.app.kubeconfig_access import Access
 
     return Access(kubeconfig, context, namespace)
 
@@ -245,7 +245,7 @@ def _register_log_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Print the logs of the site, its workers and its jobs."""
-        from sloth.cli.app.pods import print_app_logs
+        from sloth.cli.app.logs_and_exec import print_app_logs
         from sloth.kube.workloads.log_lines import LogOptions
 
         wanted = LogOptions("", follow, previous, False, tail if tail >= 0 else None, since)

@@ -8,11 +8,11 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from sloth.applications.credentials import issue_token, revoke_tokens
-from sloth.cli.app.pods import find_app
+from sloth.cli.app.logs_and_exec import find_app
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
-from sloth.files.yaml_text import yaml_text
-from sloth.kube.spare_servers import render_hosts_extension
+from sloth.files.yaml_writer import yaml_text
+from sloth.kube.api_failover import render_hosts_extension
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.runtime.api_access import is_api_closed

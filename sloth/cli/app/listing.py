@@ -12,9 +12,9 @@ from rich.text import Text
 from sloth.applications.application import Application, list_applications
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.operations.addons.app_actions import find_cluster
-from sloth.operations.addons.target import load_spec_and_record
+from sloth.operations.addons.target_cluster import load_spec_and_record
 from sloth.operations.health.actions import check_cluster
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.severity import print_next_step, print_top_hints

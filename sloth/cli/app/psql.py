@@ -11,11 +11,11 @@ from functools import partial
 from itertools import chain
 
 from sloth.applications.application import Application
-from sloth.applications.commands import convert_for_app_run
-from sloth.applications.dump import DumpLoader, build_dump_error, detect_format
+from sloth.applications.command_splitting import convert_for_app_run
+from sloth.applications.dump_import import DumpLoader, build_dump_error, detect_format
 from sloth.applications.postgres import CONTAINER, Primary, find_primary
-from sloth.cli.app.access import NO_ACCESS, Access
-from sloth.cli.app.pods import find_app, run_attached
+from sloth.cli.app.kubeconfig_access import NO_ACCESS, Access
+from sloth.cli.app.logs_and_exec import find_app, run_attached
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome

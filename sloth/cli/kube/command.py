@@ -11,17 +11,17 @@ from typing import Any
 import msgspec
 
 from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.error_hints import add_cluster_to_hints, suggest_real_kubectl
 from sloth.cli.kube.help import format_subcommand_help, handle_missing_subcommand
-from sloth.cli.kube.hints import add_cluster_to_hints, suggest_real_kubectl
-from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
+from sloth.cli.kube.subcommand_lookup import find
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import MASK
 from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets
-from sloth.runtime.prompts import say, with_terminal_user
 from sloth.runtime.run_command import execute
+from sloth.runtime.terminal_user import say, with_terminal_user
 
 SECRET_OPTIONS = ("--token", "--password", "--docker-password", "--from-literal", "--helm-set")  # whatever their values are
 _READING_VERBS = frozenset({
@@ -40,7 +40,7 @@ def run(words: Sequence[str]) -> int:
         parser = Parser(VERBS[name])
         values = parser.read(rest, say)
     except UsageError as error:
-        from sloth.runtime.report import report_error
+        from sloth.runtime.error_report import report_error
 
         suggest_real_kubectl(error, words)
         return report_error(error, Options(no_color="--no-color" in words))
@@ -65,7 +65,7 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words:
     verb = parser.verb
     _refuse_empty_target(parser, target)
     if target.options.env:
-        from sloth.runtime.missing_record import fetch_main_record
+        from sloth.runtime.fetch_state import fetch_main_record
         from sloth.runtime.overlays import refuse_other_cluster
 
         fetch_main_record(target.options)
@@ -122,7 +122,7 @@ def _fail_on_warnings(target: KubeTarget, work: Callable[[], Outcome]) -> Outcom
 
 def _run_with_metrics(target: KubeTarget, path: Path, work: Callable[[], Outcome]) -> Outcome:
     """Run `work` and write its request metrics to `path`, even if it fails. Raises the errors of `work`, and StateError."""
-    from sloth.files.durable import explain_write_errors, replace_file
+    from sloth.files.atomic_write import explain_write_errors, replace_file
     from sloth.kube.telemetry.metrics import Metrics
 
     target.once.metrics = Metrics()

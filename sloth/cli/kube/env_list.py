@@ -12,7 +12,7 @@ from sloth.cli.kube.printing import Results
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 if TYPE_CHECKING:
     from sloth.kube import Client

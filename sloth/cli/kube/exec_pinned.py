@@ -7,8 +7,8 @@ import sys
 from sloth.errors import SlothError
 from sloth.kube.client import Client
 from sloth.model.options import Options
-from sloth.runtime.programs.pinned import find_program
-from sloth.runtime.report import report_error
+from sloth.runtime.error_report import report_error
+from sloth.runtime.programs.kubectl_helm import find_program
 
 
 def main(kubeconfig: str, name: str, *arguments: str) -> None:

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from sloth.cli.kube.cluster_names import resolve_cluster_names, with_cluster
+from sloth.cli.kube.get_query import Answer, Question, query_cluster, render_objects
 from sloth.cli.kube.multi_cluster import align_row, with_cluster_annotation
 from sloth.cli.kube.output import TABLES, choose_renderer
-from sloth.cli.kube.query import Answer, Question, query_cluster, render_objects
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import ManyErrors, SlothError, flat, raise_all
 from sloth.kube.plain_table import align_columns

@@ -7,10 +7,10 @@ import sys
 from collections.abc import Sequence
 
 from sloth.cli.kube.arguments import GROUPS, HELP, VERBS, Argument, Parameter
-from sloth.cli.kube.kubectl_words import VERBS as ELSEWHERE
-from sloth.cli.kube.kubectl_words import move_subcommand_first
-from sloth.cli.kube.lookup import load_subcommand_modules
+from sloth.cli.kube.kubectl_differences import VERBS as ELSEWHERE
+from sloth.cli.kube.kubectl_differences import move_subcommand_first
 from sloth.cli.kube.parser import Parser
+from sloth.cli.kube.subcommand_lookup import load_subcommand_modules
 from sloth.errors import UsageError
 
 _ABOUT = "Look at and change what is in a cluster. The subcommands are those of kubectl."

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from sloth.cli.kube.cluster_names import with_cluster
-from sloth.cli.kube.hints import add_cluster_to_hints
+from sloth.cli.kube.error_hints import add_cluster_to_hints
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.kube.plain_table import align_columns

@@ -40,7 +40,7 @@ def choose_renderer(form: str, *, strict: bool = False) -> Render | None:
     if form in TABLES or form == "name":
         return None
     if form in ("json", "yaml"):
-        from sloth.cli.kube.formats.objects import format_documents
+        from sloth.cli.kube.formats.json_yaml import format_documents
 
         return lambda items, single, head: format_documents(items, form, single=single)
     if name not in TEMPLATES or not sign or not text:
@@ -52,9 +52,9 @@ def choose_renderer(form: str, *, strict: bool = False) -> Render | None:
         )
     chosen = parse_custom_columns(form)
     if chosen is not None:
-        from sloth.cli.kube.formats import columns
+        from sloth.cli.kube.formats import custom_columns
 
-        return lambda items, single, head: columns.format_columns_table(chosen, items, head=head)
+        return lambda items, single, head: custom_columns.format_columns_table(chosen, items, head=head)
     if name.startswith("go-template"):
         from sloth.cli.kube.formats import go_template
 
@@ -73,9 +73,13 @@ def parse_custom_columns(form: str) -> list[tuple[str, tuple[Part, ...]]] | None
     name, _, text = form.partition("=")
     if name not in ("custom-columns", "custom-columns-file"):
         return None
-    from sloth.cli.kube.formats import columns
+    from sloth.cli.kube.formats import custom_columns
 
-    return columns.parse_columns_file(_read_format_file(text)) if name.endswith("-file") else columns.parse_columns(text)
+    return (
+        custom_columns.parse_columns_file(_read_format_file(text))
+        if name.endswith("-file")
+        else custom_columns.parse_columns(text)
+    )
 
 
 def _read_format_file(name: str) -> str:
@@ -98,7 +102,7 @@ def _render_jsonpath(template: Sequence[Part], items: Sequence[Object], single: 
 
 
 def _as_single_document(items: Sequence[Object], single: bool) -> Object:
-    from sloth.cli.kube.formats.objects import as_document
+    from sloth.cli.kube.formats.json_yaml import as_document
 
     return as_document(items, single=single)
 

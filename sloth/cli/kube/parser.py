@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal, NoReturn, get_args, get_origin
 
-from sloth.cli.kube import kubectl_words
+from sloth.cli.kube import kubectl_differences
 from sloth.cli.kube.arguments import GROUPS, HELP, Argument, Option, Parameter, Parameters, Verb, list_cli_parameters
-from sloth.cli.kube.kubectl_words import ALWAYS_OFF, ALWAYS_ON, IGNORED_FLAGS, IGNORED_VALUE_OPTIONS, LONG_NAMES, MISSING
+from sloth.cli.kube.kubectl_differences import ALWAYS_OFF, ALWAYS_ON, IGNORED_FLAGS, IGNORED_VALUE_OPTIONS, LONG_NAMES, MISSING
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import UsageError
 
@@ -171,8 +171,8 @@ class Parser(argparse.ArgumentParser):
     def _check_unknown_subcommand(self, words: Sequence[str]) -> None:
         """Raise UsageError for an unknown subcommand, so that `create nothing --value 1` is not reported as an unknown option."""
         name = f"{self.verb.name} {words[0]}" if words else ""
-        if name in kubectl_words.VERBS or (name and self.verb.name in GROUPS):
-            advice = kubectl_words.VERBS.get(name, "write a manifest, then: sloth kube create -f FILE")
+        if name in kubectl_differences.VERBS or (name and self.verb.name in GROUPS):
+            advice = kubectl_differences.VERBS.get(name, "write a manifest, then: sloth kube create -f FILE")
             summary = f"`{self.prog}` has no subcommand {words[0]}. Instead: {advice}"
             raise UsageError("usage/command-line", summary, hint=f"{self.prog} --help")
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from sloth.kube.applying.difference import Field
-from sloth.kube.applying.refusals import describe_interruption
-from sloth.model.words import make_printable
+from sloth.kube.applying.field_diff import Field
+from sloth.kube.applying.rejection_errors import describe_interruption
+from sloth.model.text_formatting import make_printable
 
 if TYPE_CHECKING:
     from sloth.kube.applying.inventory import Entry

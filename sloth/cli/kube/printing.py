@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup
-from sloth.cli.kube.hints import add_cluster_to_hints
+from sloth.cli.kube.error_hints import add_cluster_to_hints
 from sloth.cli.kube.output import build_verbatim_outcome, choose_renderer, is_verbatim_format
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError, flat, raise_all
 from sloth.kube.wire import Object
 from sloth.model.options import Options, Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 if TYPE_CHECKING:
     from sloth.cli.kube.target import KubeTarget
@@ -54,7 +54,7 @@ class Printing(msgspec.Struct, OptionGroup, frozen=True):
 
     def render(self, items: Sequence[Object], *, as_list: bool = False) -> Outcome:
         """Render the objects one after the other, or as one List."""
-        from sloth.cli.kube.formats.objects import without_managed_fields
+        from sloth.cli.kube.formats.json_yaml import without_managed_fields
 
         render = choose_renderer(self.form, strict=not self.missing_keys)
         if render is None:
@@ -140,7 +140,7 @@ def with_errors(target: KubeTarget, done: Outcome, errors: Sequence[SlothError])
     failure = errors[0] if len(errors) == 1 else ManyErrors(title, errors)
 
     def show(options: Options) -> None:
-        from sloth.runtime.report import report_error
+        from sloth.runtime.error_report import report_error
         from sloth.runtime.run_command import show_outcome
 
         show_outcome(options, done)

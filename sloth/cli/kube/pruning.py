@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from sloth.kube.applying.consent import add_losses
-from sloth.kube.applying.handover import list_manager_entries
+from sloth.kube.applying.data_loss_consent import add_losses
+from sloth.kube.applying.field_takeover import list_manager_entries
 from sloth.kube.applying.inventory import has_keep_annotation
 from sloth.kube.applying.plan import Change, Plan, build_inventory_entry
 from sloth.kube.resource import Resource

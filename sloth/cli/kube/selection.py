@@ -11,7 +11,7 @@ import msgspec
 from sloth.cli.kube.arguments import Option, OptionGroup
 from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.durations import parse_seconds
-from sloth.cli.kube.sources import filter_by_labels, read_manifests, require_objects, warn_of_subfolders
+from sloth.cli.kube.manifest_sources import filter_by_labels, read_manifests, require_objects, warn_of_subfolders
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.kube.faults import ApiError

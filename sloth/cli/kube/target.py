@@ -16,11 +16,11 @@ from sloth.errors import UsageError
 from sloth.kube.connection import Connection, Impersonation
 from sloth.kube.kubeconfig import Overrides
 from sloth.model.options import Options
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.runtime.clusters import Fleet, Selection
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.prompts import say
 from sloth.runtime.spec_search import is_cluster_selected
+from sloth.runtime.terminal_user import say
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -8,12 +8,12 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from sloth.cli.kube.formats import columns
-from sloth.cli.kube.formats.objects import without_managed_fields
+from sloth.cli.kube.formats import custom_columns
+from sloth.cli.kube.formats.json_yaml import without_managed_fields
 from sloth.cli.kube.formats.table_watch import TableWatch
+from sloth.cli.kube.get_query import Part, Question, format_resource_kind, resolve_query_targets, sort_table_pages
 from sloth.cli.kube.output import TABLES, choose_renderer, is_verbatim_format, parse_custom_columns
 from sloth.cli.kube.printing import Results
-from sloth.cli.kube.query import Part, Question, format_resource_kind, resolve_query_targets, sort_table_pages
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import SlothError, UsageError, raise_all
 from sloth.kube import Client
@@ -159,8 +159,8 @@ class Printer:
         with self.lock:
             chosen = parse_custom_columns(self.question.form)
             if chosen is not None:
-                rows = [columns.format_row(chosen, each.object) for each in self._sort_events(events, sort)]
-                self._print_rows(columns.list_titles(chosen), rows, [each.type for each in events], cluster)
+                rows = [custom_columns.format_row(chosen, each.object) for each in self._sort_events(events, sort)]
+                self._print_rows(custom_columns.list_titles(chosen), rows, [each.type for each in events], cluster)
             elif isinstance(machine, TableWatch):
                 self._print_rows(*self._build_table(events, machine, sort), [each.type for each in events], cluster)
             elif self.question.form == "name":
@@ -213,7 +213,7 @@ class Printer:
     def _sort_events(self, events: Sequence[Event], sort: str) -> Sequence[Event]:
         if not sort:
             return events
-        from sloth.cli.kube.formats.ordering import sort_by_field
+        from sloth.cli.kube.formats.sort_by import sort_by_field
 
         return sort_by_field(events, sort, lambda each: each.object)
 

@@ -16,30 +16,30 @@ from sloth.backup.offboarding import (
     read_offboarding,
     with_offboarding,
 )
-from sloth.backup.record import get_keyring, has_backups
+from sloth.backup.state_entries import get_keyring, has_backups
 from sloth.certificates.pod_tokens import require_token_key_rotation
 from sloth.cli.kubeconfig import export_admin_kubeconfig
 from sloth.cli.offboard.keys import FIELD, RequireKeysGone, describe_key, list_keys, refuse_own_key, remove_from_spec, select_keys
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ManyErrors, SlothError, UsageError
-from sloth.files.durable import explain_write_errors
+from sloth.files.atomic_write import explain_write_errors
 from sloth.files.paths import cluster_dir
 from sloth.hints import build_resume_command
-from sloth.managed.refusals import NO_CERTIFICATES
+from sloth.managed.unsupported_commands import NO_CERTIFICATES
 from sloth.model.command_needs import Command, Gate, UnfinishedWork
 from sloth.model.options import Options, Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.operations.backup.action_create import create_backup
 from sloth.operations.certificates.actions import ROTATION_TEXTS, announce_restarts, rotate_keys
-from sloth.operations.certificates.mesh_guests import describe_locked_out, list_locked_out
-from sloth.phases.looks import connect_phases
+from sloth.operations.certificates.locked_out_peers import describe_locked_out, list_locked_out
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.kubeconfig_remove import list_merged_files
 from sloth.runtime.lock_retry import run_step_with_retry
 from sloth.runtime.spec import data_root, load
-from sloth.runtime.sync.older_spec import list_unapplied_paths
+from sloth.runtime.state_sync.spec_edits import list_unapplied_paths
 
 _OFFBOARD = Command("offboard", Gate(UnfinishedWork.NODES_MISSING), on_managed=NO_CERTIFICATES, artifacts="cached")
 _UP, _ROTATE = "up", "certs rotate --"

@@ -16,7 +16,7 @@ from sloth.files.yaml_edit import YamlEditor
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, run_step
-from sloth.phases.looks import connect_phases
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.context import RunContext
 from sloth.ssh.identities import Keyring
 from sloth.ssh.keys import fingerprint

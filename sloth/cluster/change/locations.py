@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.clouds.succession import read_location
+from sloth.clouds.inherited_locations import read_location
 from sloth.cluster.change.planning import Change
 from sloth.model.plan import Plan
-from sloth.phases.preflight import LocateSuccessors
+from sloth.phases.machines.preflight import LocateSuccessors
 from sloth.runtime.context import RunContext
 
 

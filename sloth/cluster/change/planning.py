@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from sloth.cluster.change.goal import with_request
+from sloth.cluster.change.batches import Batch, list_due_replacements, plan_batches, plan_scaling
+from sloth.cluster.change.control_plane_move import check_server_move, with_server_move
+from sloth.cluster.change.pending import with_request
 from sloth.cluster.change.request import Request
-from sloth.cluster.change.server_move import check_server_move, with_server_move
-from sloth.cluster.change.turns import Batch, list_due_replacements, plan_batches, plan_scaling
-from sloth.cluster.consent import Consent
+from sloth.cluster.data_loss_consent import Consent
 from sloth.cluster.login_phases import machine_phases
-from sloth.cluster.replace import require_replaceable
+from sloth.cluster.node_versions import refuse_version_mismatch
+from sloth.cluster.replace_guard import require_replaceable
 from sloth.cluster.target_filter import narrow_plan_to_targets
-from sloth.cluster.versions import refuse_version_mismatch
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.plan import Plan
 from sloth.model.record import Record
-from sloth.phases.looks import find_server_phases
+from sloth.phases.discovery import find_server_phases
 from sloth.phases.plan import is_node_in_spec, with_removal_order
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext

@@ -6,21 +6,21 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.cluster.change.goal import with_request, without_request
+from sloth.cluster.change.pending import with_request, without_request
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.spec_edit import write_spec_edit
 from sloth.config.differences import list_node_edits
 from sloth.errors import ConfigError
 from sloth.model.autoscaling import AUTOSCALER
 from sloth.model.cluster import Cluster
-from sloth.model.goal import PendingChange
+from sloth.model.pending_change import PendingChange
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.plan import plan_node_changes
 from sloth.runtime.applied_spec import with_addons_of, with_applied_labels
 from sloth.runtime.artifacts import pin_images
 from sloth.runtime.context import RunContext
-from sloth.runtime.sync.older_spec import is_in_spec, with_applied_edits
+from sloth.runtime.state_sync.spec_edits import is_in_spec, with_applied_edits
 
 
 def save_pending_change(context: RunContext, request: Request) -> None:

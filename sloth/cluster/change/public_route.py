@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import ip_address
 
-from sloth.applications.domain import PRIVATE_DOMAINS, choose_request_host, is_within_domains
-from sloth.health.applications.visit import SECONDS, Stream, probe_site, read_certificate
+from sloth.applications.ingress import PRIVATE_DOMAINS, choose_request_host, is_within_domains
+from sloth.health.applications.http_probe import SECONDS, Stream, probe_site, read_certificate
 from sloth.health.observation import ServedCertificate, Site, Visit
 from sloth.kube.threads import together
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 HTTPS_PORT = 443
 _CONNECT_SECONDS = 2.0  # in `status`; long enough for one lost SYN

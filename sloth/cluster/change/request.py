@@ -10,7 +10,7 @@ from sloth.cluster.up import list_up_phases
 from sloth.config.edit import Edit
 from sloth.model.node import Lease
 from sloth.model.phase import Phase
-from sloth.phases.tools import Tools
+from sloth.phases.dependencies import Tools
 
 UP = "up"
 # Whether a new node joins before the old node leaves. With `default`, it does at a cloud, and elsewhere if the names differ.

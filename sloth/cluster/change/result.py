@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from sloth.cluster.aftermath import LostVolumeReport
+from sloth.cluster.lost_volumes import LostVolumeReport
 from sloth.config.differences import list_edited_settings
 from sloth.errors import SlothError, flat
 from sloth.model.cluster import Cluster

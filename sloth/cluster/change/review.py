@@ -5,28 +5,28 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
+from sloth.cluster.change.control_plane_move import require_intended_move, with_move_notice
 from sloth.cluster.change.locations import locate_new_nodes
 from sloth.cluster.change.planning import Change
-from sloth.cluster.change.server_move import require_intended_move, with_move_notice
-from sloth.cluster.consent import Consent, check_protections, compare_addons
+from sloth.cluster.data_loss_consent import Consent, check_protections, compare_addons
 from sloth.cluster.keep_volumes import plan_kept_volumes
 from sloth.cluster.outages import list_removal_steps
-from sloth.cluster.replace import RequireDirectRoute
+from sloth.cluster.replace_guard import RequireDirectRoute
 from sloth.cluster.volume_loss import Loss, refuse_data_loss, with_volume_moves
 from sloth.errors import KubernetesError
 from sloth.model.addon_plan import AddonComparisons
 from sloth.model.outage import Leave, NodeStep, Outages
-from sloth.phases.leave_check import LeaveCheck
-from sloth.phases.looks import connect_phases, find_server_phases
-from sloth.phases.sizes import CheckSizes
-from sloth.phases.survey import Survey
-from sloth.phases.zone_guard import describe_etcd_location_risk, refuse_stranded_disks
+from sloth.phases.discovery import connect_phases, find_server_phases
+from sloth.phases.find_machines import Survey
+from sloth.phases.machines.sizes import CheckSizes
+from sloth.phases.nodes.leave_check import LeaveCheck
+from sloth.phases.nodes.zone_guard import describe_etcd_location_risk, refuse_stranded_disks
 from sloth.runtime.addon_paths import require_addon_paths
 from sloth.runtime.context import RunContext
 from sloth.runtime.machines import require_provider
 from sloth.runtime.outages import predict_outages
-from sloth.runtime.second_spec import enforce_protection
+from sloth.runtime.spec_conflicts import enforce_protection
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,7 +89,7 @@ def _require_redundant_volumes(change: Change, loss: Loss) -> None:
         return
     replaced = {volume.copy_of for volume in loss.rebuilt if volume.redundancy == "spare" and volume.claim != volume.copy_of}
     if needed := [volume for volume in loss.rebuilt if volume.redundancy == "serving" and volume.copy_of not in replaced]:
-        from sloth.phases.copies import build_drain_refusal  # slow to import
+        from sloth.phases.replicated_volumes import build_drain_refusal  # slow to import
 
         shortages = {volume.copy_of: f"{volume.copy_of} lacks a copy" for volume in needed}
         raise build_drain_refusal(sorted({volume.nodes[0] for volume in needed}), shortages)

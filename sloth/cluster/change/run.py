@@ -5,22 +5,22 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from sloth.cluster.aftermath import LostVolumeReport, recover_lost_volumes
-from sloth.cluster.change.goal import without_deleted_nodes
+from sloth.cluster.change.confirm import require_consent
+from sloth.cluster.change.pending import without_deleted_nodes
 from sloth.cluster.change.planning import plan_change
 from sloth.cluster.change.progress import finish_pending_change, record_applied_spec, record_node_edits, save_pending_change
-from sloth.cluster.change.question import require_consent
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.result import Result, collect_result
 from sloth.cluster.change.review import review_change
-from sloth.cluster.change.run_turns import run_batches
-from sloth.cluster.consent import Consent
+from sloth.cluster.change.run_batches import run_batches
+from sloth.cluster.data_loss_consent import Consent
+from sloth.cluster.lost_volumes import LostVolumeReport, recover_lost_volumes
 from sloth.config.differences import list_edited_settings
-from sloth.runtime.admission import record_allowed_address
 from sloth.runtime.context import RunContext
+from sloth.runtime.firewall_access import record_allowed_address
 from sloth.runtime.kubeconfig_update import track_api_address, update_kubeconfigs
 from sloth.runtime.outages import describe_outage
-from sloth.runtime.sync.older_spec import refuse_outdated_spec
+from sloth.runtime.state_sync.spec_edits import refuse_outdated_spec
 
 
 def change_nodes(context: RunContext, request: Request, consent: Consent) -> Result:
@@ -42,7 +42,7 @@ def change_nodes(context: RunContext, request: Request, consent: Consent) -> Res
     if not request.is_scaling:
         track_api_address(context.options, context.record)
     if not request.is_repair and any(pool.autoscale for pool in context.loaded.spec.pools):
-        from sloth.cluster.change.address_node import keep_former_address_node
+        from sloth.cluster.change.dns_node_protection import keep_former_address_node
 
         keep_former_address_node(context)  # before the autoscaler learns of the new spec
     if context.adapters.lender and not (request.is_repair or request.targets):
@@ -63,7 +63,7 @@ def _change_managed_cluster(context: RunContext, request: Request, consent: Cons
     The state tracks the added and removed pools in the managed cluster's layout, so the goal is saved only for an edit of the
     spec.
     """
-    from sloth.cluster.managed import run_managed_up
+    from sloth.cluster.managed_up import run_managed_up
 
     if request.edit:
         save_pending_change(context, request)

@@ -11,22 +11,22 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Protocol, runtime_checkable
 
-from sloth.cluster.refresh.questions import Answer, AskNodes, Peer, read_peers, read_secret_keys
+from sloth.cluster.refresh.queries import Answer, AskNodes, Peer, read_peers, read_secret_keys
 from sloth.contracts.lifecycle import KeepsSecretKeys
 from sloth.errors import raise_all
+from sloth.health.cluster_view import UNREACHABLE_CODE, View
 from sloth.health.nodes import read_readiness
-from sloth.health.view import UNREACHABLE_CODE, View
 from sloth.mesh.layout import layout_of
 from sloth.model import encryption, versions
 from sloth.model.cluster import Cluster
-from sloth.model.missed import is_excluded_from_mesh
+from sloth.model.missed_changes import is_excluded_from_mesh
 from sloth.model.node import Lease, Machine
 from sloth.model.plan import MachineRequest
 from sloth.model.step import Script
+from sloth.phases.discovery import connect_phases
+from sloth.phases.find_machines import list_provider_names
 from sloth.phases.health_probe import HealthProbe, build_health_view
-from sloth.phases.looks import connect_phases
-from sloth.phases.survey import list_provider_names
-from sloth.phases.unknown_keys import find_unknown_keys
+from sloth.phases.unknown_encryption_keys import find_unknown_keys
 from sloth.runtime.context import RunContext
 
 

@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from sloth.backup.record import get_installed_schedule
+from sloth.backup.state_entries import get_installed_schedule
 from sloth.config.edit_values import edit_values
 from sloth.config.load import Loaded, load, load_recorded_spec
 from sloth.errors import ManyErrors, SlothError
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.record import Record
 
 Document = Mapping[str, Any]

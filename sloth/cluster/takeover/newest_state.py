@@ -12,21 +12,21 @@ from sloth.backup.catalogue import choose_backup
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
 from sloth.backup.offboarding import without_backup_step
-from sloth.backup.record import (
+from sloth.backup.rollback import with_rollback_point
+from sloth.backup.state_entries import (
     get_full_run_history,
     get_keyring,
     get_unfinished_restore,
     list_deleted_cluster_ids,
     with_unfinished_restore,
 )
-from sloth.backup.way_back import with_rollback_point
-from sloth.cluster.takeover.update_folder import FolderUpdate, plan_directory_update
+from sloth.cluster.takeover.update_imported_files import FolderUpdate, plan_directory_update
 from sloth.config.load import Loaded, load_recorded_spec
 from sloth.contracts.state import hold_lock
 from sloth.errors import KubernetesError, SlothError, StateError
-from sloth.files.durable import explain_read_errors
+from sloth.files.atomic_write import explain_read_errors
+from sloth.model.cluster_id import get_cluster_id
 from sloth.model.command_needs import LOOKUP
-from sloth.model.identity import get_cluster_id
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.node_setup.state_copy import STATE_FILE, format_spec_archive_name
@@ -36,12 +36,12 @@ from sloth.runtime.backup_trust import require_trusted_backup
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.spec import data_root, peek_record, state_of
-from sloth.runtime.sync.catch_up import adopt_replica, is_descendant
-from sloth.runtime.sync.packing import unpack_replica
-from sloth.runtime.sync.vetting import list_new_effects
-from sloth.runtime.volume_copies import require_backup_key
+from sloth.runtime.state_sync.catch_up import adopt_replica, is_descendant
+from sloth.runtime.state_sync.replica_checks import list_new_effects
+from sloth.runtime.state_sync.replica_format import unpack_replica
+from sloth.runtime.volume_backups import require_backup_key
 from sloth.state.export_file import Export
-from sloth.state.import_note import ImportNote, read_import_note, write_import_note
+from sloth.state.imported_files import ImportNote, read_import_note, write_import_note
 
 _IN_ARCHIVE = "state-copy/"
 

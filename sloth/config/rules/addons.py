@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from sloth.catalogue.choice import list_missing_capabilities
-from sloth.catalogue.folder import CNI, POSTGRES, is_in_catalogue, load_addon, load_addon_for_spec
-from sloth.catalogue.release_identity import ReleaseIdentity
-from sloth.catalogue.ui import NAME as UI
+from sloth.addon_manager.definition import CNI, POSTGRES, is_in_catalogue, load_addon, load_addon_for_spec
+from sloth.addon_manager.release_identity import ReleaseIdentity
+from sloth.addon_manager.selection import list_missing_capabilities
+from sloth.addon_manager.ui import NAME as UI
 from sloth.config.problem import Finding, format_choices
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 
 _PATH: Path = ("spec", "addons")
 _PINNED = re.compile(r"\.tgz(\?|$)|^oci://[^/]+/.*(@sha256:[0-9a-f]{64}|:[\w.+-]+)$")  # charts whose address has their version

@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from typing import TypeAlias
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-from sloth.applications.app import list_ports
+from sloth.addon_manager.definition import APP, read_template
 from sloth.applications.application import list_workers
-from sloth.applications.folders import list_volume_directories, normalize_path
-from sloth.catalogue.folder import APP, read_template
+from sloth.applications.render import list_ports
+from sloth.applications.volume_layout import list_volume_directories, normalize_path
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.model.calendar import convert_cron_to_calendar
+from sloth.model.cron import convert_cron_to_calendar
 from sloth.model.images import is_image_reference
 from sloth.model.spec import AddonSpec
 

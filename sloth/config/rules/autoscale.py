@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.contracts.cloud import Cloud
 from sloth.model.autoscaling import find_autoscaler_spec, is_autoscaler_served_on_nodes, list_server_placement_keys
 from sloth.model.spec import AutoscaleSpec, ClusterSpec, PoolSpec

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.catalogue.snapshots import SNAPSHOTS
+from sloth.addon_manager.snapshots import SNAPSHOTS
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.model.calendar import convert_cron_to_calendar
+from sloth.model.cron import convert_cron_to_calendar
 
 
 def check_schedule(context: RuleContext) -> Iterator[Finding]:

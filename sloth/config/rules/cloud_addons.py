@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth import registry
-from sloth.catalogue.bundled import list_conflicting_components
-from sloth.catalogue.clouds import (
+from sloth.addon_manager.bundled_components import list_conflicting_components
+from sloth.addon_manager.clouds import (
     BALANCERS,
     ROLE_POOL,
     derive_values,
@@ -15,8 +15,8 @@ from sloth.catalogue.clouds import (
     list_default_storage_addons,
     list_node_named_pools,
 )
-from sloth.catalogue.folder import load_addon_for_spec
-from sloth.catalogue.proxy_protocol import PROXY_PROTOCOL, find_proxy_protocol_cloud
+from sloth.addon_manager.definition import load_addon_for_spec
+from sloth.addon_manager.proxy_protocol import PROXY_PROTOCOL, find_proxy_protocol_cloud
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.contracts.cloud import Cloud

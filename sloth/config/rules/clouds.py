@@ -7,12 +7,12 @@ from ipaddress import ip_network
 
 from sloth import registry
 from sloth.clouds.node_identity import find_cloud
-from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.rules.networks import PRIVATE_NETWORKS
 from sloth.config.rules.pools import HOSTS_PROVIDER
-from sloth.config.tree import Path
+from sloth.config.schema_assembly import DEFAULT_PROVIDER
+from sloth.config.yaml_tree import Path
 from sloth.contracts.cloud import Cloud
 from sloth.model.dns_services import SERVICES, is_octodns
 from sloth.model.spec import PoolSpec

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
 from sloth.config.problem import Finding, format_value
-from sloth.config.tree import Path, PositionIndex
+from sloth.config.yaml_tree import Path, PositionIndex
 from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from sloth.catalogue.external_dns import uses_cluster_dns_spec
+from sloth.addon_manager.external_dns import uses_cluster_dns_spec
 from sloth.config.problem import Finding, format_choices
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.model.dns_services import BY_CLASS, CLASS, SERVICES, is_octodns
 from sloth.model.redaction import is_secret_name
 from sloth.model.secret import learn

@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.model.host_setup import HostSetup
 from sloth.node_setup.host import MIN_WATCHES, OWN_SYSCTL, WATCHES_SYSCTL
 

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.contracts.cloud import Cloud
-from sloth.model.host_needs import OLDEST_SYSTEMS, SUPPORTED_SYSTEMS
+from sloth.model.host_requirements import OLDEST_SYSTEMS, SUPPORTED_SYSTEMS
 
 # The patterns read names in lower case, with `-` between words. A system counts only alone or before a version or an edition,
 # because users name their own images freely: `rocky-road` may be a Debian.

@@ -7,8 +7,8 @@ from ipaddress import IPv4Network
 
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
-from sloth.model.bundled import parse_disable_list
+from sloth.config.yaml_tree import Path
+from sloth.model.bundled_components import parse_disable_list
 from sloth.model.dns_cache import DNS_CACHE
 
 _PATH: Path = ("spec", "network", "kubeProxy")

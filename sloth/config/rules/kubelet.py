@@ -9,12 +9,12 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
-from sloth.config.assemble import Schema
-from sloth.config.explain import explain_schema_errors
 from sloth.config.problem import Finding, format_choices
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.rules.kubelet_values import VALUES
-from sloth.config.tree import Path, format_path
+from sloth.config.schema_assembly import Schema
+from sloth.config.schema_errors import explain_schema_errors
+from sloth.config.yaml_tree import Path, format_path
 
 _MAX_PODS = 253  # a /24 less its network and broadcast addresses and the bridge
 OWN_KUBELET = (
@@ -66,7 +66,7 @@ def _check_against_schema(context: RuleContext, path: Path, given: Mapping[str, 
 
     Fields and types come from the Go types of the spec's Kubernetes version (`make kubelet`).
     """
-    from sloth.config.validator import find_schema_errors
+    from sloth.config.schema_validator import find_schema_errors
 
     if not given:
         return

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from sloth import registry
 from sloth.config.problem import Finding, find_similar_word, format_choices
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, format_path
+from sloth.config.yaml_tree import Path, format_path
 from sloth.model import versions
 
 # Syntax: kubernetes.io/docs/concepts/overview/working-with-objects/labels

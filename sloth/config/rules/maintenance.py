@@ -8,7 +8,7 @@ from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.model.autoscaling import has_sloth_on_nodes
-from sloth.model.calendar import convert_cron_to_calendar, find_next_run
+from sloth.model.cron import convert_cron_to_calendar, find_next_run
 from sloth.model.maintenance import NEWER_SYSTEM
 from sloth.model.spec import ClusterSpec, KeepSpec
 

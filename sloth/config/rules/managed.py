@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.clouds import get_addon_provider
-from sloth.catalogue.folder import CNI, load_addon_for_spec
+from sloth.addon_manager.clouds import get_addon_provider
+from sloth.addon_manager.definition import CNI, load_addon_for_spec
 from sloth.config.defaults import fill_spec_defaults
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, format_path
+from sloth.config.yaml_tree import Path, format_path
 from sloth.contracts.managed import Managed
 from sloth.model.backup_settings import NEVER
 from sloth.model.spec import AddonSpec, PoolSpec

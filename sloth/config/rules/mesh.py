@@ -7,7 +7,7 @@ from ipaddress import IPv4Network, IPv6Address, ip_address
 
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.rules.trusted import check_trusted_networks
+from sloth.config.rules.trusted_networks import check_trusted_networks
 from sloth.model.spec import ClusterSpec
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.model.address import DUPLICATE_HINT, SshServer, find_duplicate_hosts
 from sloth.model.spec import PoolSpec
 

@@ -9,7 +9,7 @@ from itertools import combinations
 from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, format_path, parse_path
+from sloth.config.yaml_tree import Path, format_path, parse_path
 
 POD_PREFIX = 24  # prefix length of one node's pod network
 PRIVATE_NETWORKS = tuple(IPv4Network(text) for text in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"))

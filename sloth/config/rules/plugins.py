@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import RuleContext
-from sloth.config.tree import Path, parse_path
+from sloth.config.yaml_tree import Path, parse_path
 from sloth.errors import ConfigError, SlothError
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, PositionIndex
+from sloth.config.yaml_tree import Path, PositionIndex
 from sloth.contracts.cloud_spec import CloudSpec
 from sloth.model.spec import ClusterSpec
 

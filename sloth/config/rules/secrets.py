@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from sloth.config.problem import Finding
-from sloth.config.tree import Path, PositionIndex, Tree, format_path
+from sloth.config.yaml_tree import Path, PositionIndex, Tree, format_path
 from sloth.errors import ConfigError
 from sloth.model.redaction import detect_credential_kind, find_secrets, is_secret_field, list_url_credentials, may_be_token
 from sloth.model.redaction.masks import NUMBERED_MASK

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network
 from urllib.parse import urlsplit
 
-from sloth.catalogue.folder import load_addon_for_spec
+from sloth.addon_manager.definition import load_addon_for_spec
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.rules.networks import MESH, PODS, SERVICES
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.model.spec import TAILSCALE_MTU, ClusterSpec, TailscaleSpec
 
 _MESH: Path = ("spec", "mesh")

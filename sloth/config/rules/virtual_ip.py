@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
 
 from sloth import registry
-from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path
+from sloth.config.schema_assembly import DEFAULT_PROVIDER
+from sloth.config.yaml_tree import Path
 from sloth.contracts.cloud import Cloud
 from sloth.model.spec import ClusterSpec
 

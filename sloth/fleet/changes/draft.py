@@ -11,11 +11,11 @@ from sloth.fleet.changes.fields import FieldChange
 from sloth.fleet.changes.merge import strip_server_fields
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.api import PatchKind
-from sloth.kube.applying.difference import fingerprint_change
+from sloth.kube.applying.field_diff import fingerprint_change
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.losses import Loss, Write, find_all_losses
-from sloth.kube.losses.objects import is_custom
+from sloth.kube.losses.object_properties import is_custom
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.wire import Object
 

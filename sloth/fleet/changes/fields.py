@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sloth.fleet.changes.merge import strip_server_fields
-from sloth.kube.applying.difference import diff_objects, find_list_key
+from sloth.kube.applying.field_diff import diff_objects, find_list_key
 from sloth.kube.wire import Object
 
 

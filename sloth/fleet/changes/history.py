@@ -19,9 +19,9 @@ from typing import Literal
 import msgspec
 
 from sloth.errors import UsageError
-from sloth.files.durable import explain_read_errors, explain_write_errors, replace_file
+from sloth.files.atomic_write import explain_read_errors, explain_write_errors, replace_file
 from sloth.files.folders import private
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.fleet.changes.draft import Outcome
 from sloth.fleet.changes.manifests import strip_managed_fields
 from sloth.kube.applying.plan import build_inventory_entry
@@ -33,7 +33,7 @@ from sloth.kube.applying.redact_secrets import (
     restore_secret_values,
 )
 from sloth.kube.wire import Object, dumps
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.secret_encryption import KeySeal
 
 KEPT_CHANGES = 20
 _ID = re.compile(r"[0-9]{20}-[0-9a-f]{8}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.kube.applying.difference import find_list_key
+from sloth.kube.applying.field_diff import find_list_key
 from sloth.kube.merge_patch import is_json_equal
 from sloth.kube.wire import Object
 

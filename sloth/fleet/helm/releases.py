@@ -10,10 +10,10 @@ from typing import Any
 
 import msgspec
 
-from sloth.catalogue.helm_storage import DECODE_ERRORS, format_revision_secret_name, unpack_release
-from sloth.catalogue.render import LABEL
+from sloth.addon_manager.helm_storage import DECODE_ERRORS, format_revision_secret_name, unpack_release
+from sloth.addon_manager.render import LABEL
 from sloth.errors import KubernetesError
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.kube import AsyncClient
 from sloth.kube.applying.redact_secrets import HIDDEN
 from sloth.kube.wire import Object

@@ -15,7 +15,7 @@ from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all, b
 from sloth.fleet.changes.fields import list_field_changes
 from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.plans.objects import describe_draft, dry_run_delete, dry_run_patch
-from sloth.fleet.plans.part import Part, refuse_change
+from sloth.fleet.plans.planned_change import Part, refuse_change
 from sloth.fleet.plans.pod_actions import dry_run_cron_job, dry_run_debug_container, dry_run_force_delete
 from sloth.fleet.plans.rollouts import build_restart_patch, build_rollback_patch
 from sloth.kube import AsyncClient, Resource

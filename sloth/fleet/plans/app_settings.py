@@ -10,16 +10,16 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from sloth.applications.application import DATABASE_URL, get_database_name, list_workers
-from sloth.applications.texts import escape_for_pod_spec, has_reference
-from sloth.fleet.plans.app_parts import AppWorkload
+from sloth.applications.variable_resolution import escape_for_pod_spec, has_reference
+from sloth.fleet.plans.app_workloads import AppWorkload
 from sloth.fleet.plans.operations import Request
-from sloth.fleet.plans.part import refuse_change
+from sloth.fleet.plans.planned_change import refuse_change
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts
 from sloth.model.change import RunOperation
+from sloth.model.guessable_secrets import note_member_words
 from sloth.model.redaction import contains_mask, find_secrets
 from sloth.model.secret import MASK
-from sloth.model.secret_guesses import note_member_words
 from sloth.model.spec import AddonSpec
 
 Resource = Literal["cpu", "memory", "memoryLimit"]

@@ -6,11 +6,11 @@ import asyncio
 from contextlib import suppress
 
 from sloth.errors import UsageError
-from sloth.fleet import review
+from sloth.fleet import access_review
 from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.plans.actions import read_selected_objects
-from sloth.fleet.plans.app_parts import AppWorkload, identify_app_workload
 from sloth.fleet.plans.app_settings import build_configure_operation, find_settings_change
+from sloth.fleet.plans.app_workloads import AppWorkload, identify_app_workload
 from sloth.fleet.plans.operations import Request, read_request
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError
@@ -96,7 +96,7 @@ async def _authorize_app_namespace(scope: Scope, request: Request) -> str:
     if scope.cluster.source != "record":
         summary = f"this machine does not have the state of {scope.cluster.name}"
         raise UsageError("assistant/no-record", summary, hint="sloth app")
-    await review.require_permission(scope.actor, scope.client, "create", request.operation.right or "addons")
+    await access_review.require_permission(scope.actor, scope.client, "create", request.operation.right or "addons")
     source = await asyncio.to_thread(open_spec_source, scope.options, scope.cluster.name_in_source, "needed")
     namespace = find_app_namespace(source, request.values.name)
     if namespace:

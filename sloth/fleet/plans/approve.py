@@ -17,8 +17,8 @@ from sloth.fleet.changes.draft import Outcome, Step
 from sloth.fleet.plans.commands import run_sloth_command
 from sloth.fleet.plans.new_pods import watch_new_pods
 from sloth.fleet.plans.operations import LOSS_CODES, Request, read_request
-from sloth.fleet.plans.part import Command, Part
 from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan
+from sloth.fleet.plans.planned_change import Command, Part
 from sloth.fleet.plans.propose import (
     find_plan,
     identify_cluster,
@@ -33,12 +33,12 @@ from sloth.fleet.plans.undo import open_history
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError
 from sloth.kube.audit.auditor import person
-from sloth.kube.audit.own_changes import describe_change, log_change
+from sloth.kube.audit.non_api_changes import describe_change, log_change
 from sloth.kube.workloads.deleting import Target
 from sloth.model.change import Change, RunOperation
 from sloth.model.options import Options
 from sloth.model.outage import parse_pending_pods
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 from sloth.runtime.spec import data_root
 
 WAIT = 120.0  # seconds for changed objects to become healthy
@@ -191,7 +191,7 @@ class _PlanAttempt:
         kept = self.kept
         interrupted = kept.at_work and at == kept.done
         if interrupted and kept.command:
-            from sloth.fleet.plans.rehearsals import find_resume_command
+            from sloth.fleet.plans.dry_runs import find_resume_command
 
             if command := await find_resume_command(self.scope, kept.command):
                 return Part(lines=kept.plan.lines, marks=[], command=command)

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any
 
 from sloth import errors
-from sloth.fleet.plans.part import Command
-from sloth.model import limits, own_secrets
+from sloth.fleet.plans.planned_change import Command
+from sloth.model import secret_variables, timeout_factor
 from sloth.model.author import AUDIT_USER
+from sloth.model.guessable_secrets import MEMBER_WORDS, is_for_member, list_member_words
 from sloth.model.options import Options
-from sloth.model.secret_guesses import MEMBER_WORDS, is_for_member, list_member_words
 from sloth.model.user import CONFIRMED, SHOWN_LOSSES
 from sloth.runtime.spec import data_root
 
@@ -32,13 +32,13 @@ def insert_options(words: Sequence[str], options: Sequence[str]) -> list[str]:
 
 def build_environment(options: Options, by: str, confirmed: Sequence[str], shown_losses: Sequence[str] | None) -> dict[str, str]:
     """Build the environment of a command that uses the same state, acts as `by`, and accepts only these questions and losses."""
-    given = {"SLOTH_STATE": options.state, limits.VARIABLE: options.timeout_factor}
+    given = {"SLOTH_STATE": options.state, timeout_factor.VARIABLE: options.timeout_factor}
     own = {"SLOTH_DATA_DIR": str(data_root(options).absolute()), AUDIT_USER: by, CONFIRMED: " ".join(confirmed)}
     if shown_losses is not None:
         own[SHOWN_LOSSES] = " ".join(shown_losses)
     if is_for_member():
         own[MEMBER_WORDS] = _encode_member_words()
-    return {**own_secrets.get_environment_with_secrets(), **{name: value for name, value in given.items() if value}, **own}
+    return {**secret_variables.get_environment_with_secrets(), **{name: value for name, value in given.items() if value}, **own}
 
 
 def _encode_member_words() -> str:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from sloth.errors import UsageError
 from sloth.fleet.changes.draft import Step
-from sloth.kube.applying.difference import is_secret
+from sloth.kube.applying.field_diff import is_secret
 from sloth.model.redaction import decode_base64, find_secrets, list_redacted_parts
 from sloth.model.secret import MASK
 

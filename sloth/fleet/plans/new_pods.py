@@ -12,9 +12,9 @@ from sloth.kube import AsyncClient
 from sloth.kube.api import format_label_selector
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object, Request
+from sloth.kube.workloads.object_health import ENDED, has_recovered, is_sick, list_container_statuses, read_state
 from sloth.kube.workloads.owners import WORKLOADS, find_workload
 from sloth.kube.workloads.times import measure_age, read_http_date
-from sloth.kube.workloads.verdict import ENDED, has_recovered, is_sick, list_container_statuses, read_state
 from sloth.kube.workloads.view import Map, number, part, text
 
 STEADY = 15.0  # seconds

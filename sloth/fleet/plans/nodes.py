@@ -7,19 +7,19 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from sloth.analytics.maintenance import KINDS, build_lean_snapshot, predict_outages
-from sloth.analytics.pending import MAX_POLLS, POLL_INTERVAL, UNSCHEDULED, find_pending_pods
+from sloth.analytics.drain_outages import KINDS, build_lean_snapshot, predict_outages
+from sloth.analytics.pending_pods import MAX_POLLS, POLL_INTERVAL, UNSCHEDULED, find_pending_pods
 from sloth.errors import ConnectError
 from sloth.fleet.changes.draft import Outcome
 from sloth.fleet.plans.operations import Values
-from sloth.fleet.plans.part import Part
+from sloth.fleet.plans.planned_change import Part
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.losses import Write, find_all_losses
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import get_exclusion_label
-from sloth.kube.workloads.budgets import allowed
-from sloth.kube.workloads.listing import controller, selects
+from sloth.kube.workloads.disruption_budgets import allowed
+from sloth.kube.workloads.object_relations import controller, selects
 from sloth.kube.workloads.revisions import HASH
 from sloth.kube.workloads.triage import Allow, triage
 from sloth.model.node import BY_DRAIN

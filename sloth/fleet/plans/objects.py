@@ -15,13 +15,13 @@ from sloth.fleet.changes.fields import list_field_changes
 from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.changes.merge import strip_server_fields
 from sloth.fleet.changes.upload import Upload
-from sloth.fleet.plans.part import Part, refuse_change
+from sloth.fleet.plans.planned_change import Part, refuse_change
 from sloth.fleet.plans.risks import list_risks
 from sloth.fleet.plans.secret_keys import dry_run_keeping_secret_keys
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.api import PatchKind
-from sloth.kube.applying.difference import find_list_key, is_secret
+from sloth.kube.applying.field_diff import find_list_key, is_secret
 from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.tasks import together

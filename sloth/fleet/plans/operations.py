@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Annotated, Any
 import msgspec
 from msgspec import Meta
 
-from sloth.files.prepared_types import prepare
-from sloth.fleet.plans.part import refuse_change
-from sloth.fleet.review import Subject
+from sloth.files.msgspec_types import prepare
+from sloth.fleet.access_review import Subject
+from sloth.fleet.plans.planned_change import refuse_change
 from sloth.model.change import RunOperation
 from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.secret_guesses import note_member_words
+from sloth.model.guessable_secrets import note_member_words
 
 if TYPE_CHECKING:
     from sloth.fleet.spec_source import Need

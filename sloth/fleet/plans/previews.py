@@ -12,7 +12,7 @@ from contextlib import ExitStack
 import msgspec
 
 from sloth.errors import SlothError, UsageError
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.fleet.changes.draft import Draft, Source, build_stale_plan_error
 from sloth.fleet.changes.edit import Edit
 from sloth.fleet.changes.history import ChangeHistory

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.model.bill import sum_prices_by_currency
+from sloth.model.cost_estimate import sum_prices_by_currency
 from sloth.model.money import Money
 from sloth.model.up_plan import UpPlan
 

@@ -12,27 +12,27 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from sloth.errors import UsageError
-from sloth.fleet import review
+from sloth.fleet import access_review
 from sloth.fleet.plans.actions import plan_action
 from sloth.fleet.plans.applications import widen_fix_to_application
+from sloth.fleet.plans.confirmation_name import choose_typed_name
 from sloth.fleet.plans.hidden_text import check_hidden_text
 from sloth.fleet.plans.nodes import BY_API, plan_maintenance_by_api
 from sloth.fleet.plans.objects import plan_object_change
 from sloth.fleet.plans.operations import read_request
-from sloth.fleet.plans.part import Part, refuse_change
 from sloth.fleet.plans.plan import Plan
+from sloth.fleet.plans.planned_change import Part, refuse_change
 from sloth.fleet.plans.rollouts import build_rollout_patch
-from sloth.fleet.plans.spec_fields import check_editable_fields, is_resize
+from sloth.fleet.plans.spec_permissions import check_editable_fields, is_resize
 from sloth.fleet.plans.store import Origin, PlanStore, Queue, StoredPlan, build_plan_not_found_error, encode_changes
-from sloth.fleet.plans.typed_name import choose_typed_name
 from sloth.fleet.plans.undo import dry_run_undo, find_last_change
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError, kubeconfig
 from sloth.model.change import ActOnObjects, Change, EditSpec, Mend, RunOperation
+from sloth.model.guessable_secrets import work_for_owner
 from sloth.model.redaction import redact
 from sloth.model.secret import MASK, mask
-from sloth.model.secret_guesses import work_for_owner
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 MOST_CHANGES, LARGEST = 50, 1 << 20  # bytes
 _LONGEST_TITLE = 200
@@ -134,7 +134,7 @@ async def try_change(scope: Scope, change: Change, scratch: Path) -> Part:
         return await (
             dry_run_undo(scope, values) if change.verb == "undo" else plan_maintenance_by_api(scope.client, change.verb, values)
         )
-    from sloth.fleet.plans.rehearsals import dry_run_operation, dry_run_reconcile  # the spec's modules are slow to import
+    from sloth.fleet.plans.dry_runs import dry_run_operation, dry_run_reconcile  # the spec's modules are slow to import
 
     if isinstance(change, RunOperation) and change.verb == "reconcile":
         return await dry_run_reconcile(scope)
@@ -144,7 +144,7 @@ async def try_change(scope: Scope, change: Change, scratch: Path) -> Part:
 async def require_permissions(scope: Scope, subjects: Sequence[str]) -> None:
     """Require that the user has the `create` permission for each of `subjects`. Raises SlothError."""
     for subject in sorted(set(filter(None, subjects))):
-        await review.require_permission(scope.actor, scope.client, "create", subject)
+        await access_review.require_permission(scope.actor, scope.client, "create", subject)
 
 
 async def identify_cluster(scope: Scope) -> Origin:
@@ -201,7 +201,7 @@ async def _resolve_relative_change(scope: Scope, change: Change) -> Change:
     if change.verb.startswith("rollout-"):
         return await build_rollout_patch(scope, change.verb, read_request(change).values)
     if change.verb in ("nodes-add", "nodes-reduce", "nodes-resize"):
-        from sloth.fleet.plans.rehearsals import build_pool_count_edit
+        from sloth.fleet.plans.dry_runs import build_pool_count_edit
 
         return await build_pool_count_edit(scope, change)
     return await find_last_change(scope) if change.verb == "undo" and not change.values else change

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from sloth.catalogue.render import LABEL
+from sloth.addon_manager.render import LABEL
 from sloth.fleet.changes.draft import Step
-from sloth.fleet.plans.app_parts import identify_app_workload
+from sloth.fleet.plans.app_workloads import identify_app_workload
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.pod_security import get_pod_template, list_host_access
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.revisions import ROLLING
 from sloth.kube.workloads.view import part, parts, text
 

@@ -9,7 +9,7 @@ from sloth.fleet.changes.draft import Draft, Step
 from sloth.fleet.changes.manifests import read_manifests
 from sloth.fleet.changes.upload import Upload
 from sloth.kube import AsyncClient
-from sloth.kube.applying.difference import is_secret
+from sloth.kube.applying.field_diff import is_secret
 from sloth.kube.wire import Object, dumps
 
 

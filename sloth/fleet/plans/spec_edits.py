@@ -10,8 +10,8 @@ from sloth.config.edit import edit_pool_nodes
 from sloth.config.edit_addons import enable_addons
 from sloth.config.load import Loaded
 from sloth.fleet.plans.operations import Request
-from sloth.fleet.plans.part import refuse_change
-from sloth.fleet.plans.spec_fields import register_member_fields
+from sloth.fleet.plans.planned_change import refuse_change
+from sloth.fleet.plans.spec_permissions import register_member_fields
 from sloth.fleet.spec_source import Change, Need, Source, choose_spec_source, list_addons
 from sloth.model.options import Options
 

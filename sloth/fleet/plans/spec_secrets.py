@@ -11,12 +11,12 @@ from typing import Any
 
 import yaml
 
-from sloth.config.reader import parse_spec_file
-from sloth.config.tree import Path
+from sloth.config.yaml_reader import parse_spec_file
+from sloth.config.yaml_tree import Path
 from sloth.errors import ConfigError
 from sloth.model.redaction import find_secrets
-from sloth.model.redaction.forms import Span, is_ordinary_word
 from sloth.model.redaction.masks import NUMBERED_MASK
+from sloth.model.redaction.secret_patterns import Span, is_ordinary_word
 from sloth.model.redaction.texts import find_secret_spans
 from sloth.model.secret import list_forms
 

@@ -21,13 +21,13 @@ from typing import Any, Literal, get_args
 import msgspec
 
 from sloth.errors import StateError, UsageError
-from sloth.files.durable import explain_read_errors, explain_write_errors, hold_flock, replace_file
-from sloth.files.prepared_types import prepare
-from sloth.fleet.plans.part import Command, refuse_change
+from sloth.files.atomic_write import explain_read_errors, explain_write_errors, hold_flock, replace_file
+from sloth.files.msgspec_types import prepare
+from sloth.fleet.cluster_sources import ClusterInfo, Source
 from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan
+from sloth.fleet.plans.planned_change import Command, refuse_change
 from sloth.fleet.scope import Scope
-from sloth.fleet.sources import ClusterInfo, Source
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.secret_encryption import KeySeal
 from sloth.model.change import Change, Mend
 from sloth.runtime.spec import data_root
 

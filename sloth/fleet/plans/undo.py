@@ -18,14 +18,14 @@ from sloth.fleet.changes.undo import Undo
 from sloth.fleet.changes.upload import list_steps
 from sloth.fleet.plans.objects import describe_draft
 from sloth.fleet.plans.operations import Values
-from sloth.fleet.plans.part import Part, refuse_change
+from sloth.fleet.plans.planned_change import Part, refuse_change
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.applying.history import FIRST_PARTS, Kept, parse_stored_applies
 from sloth.kube.audit.auditor import person
 from sloth.kube.wire import METADATA, Object
 from sloth.kube.workloads.times import when
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.secret_encryption import KeySeal
 from sloth.model.change import RunOperation
 from sloth.runtime.spec import data_root
 
@@ -62,7 +62,7 @@ async def _list_apply_sets(scope: Scope) -> dict[tuple[str, str], list[Kept]]:
             ):
                 for item in page.items:
                     parts[item["metadata"]["namespace"], item["metadata"]["name"].rpartition(".apply-")[0]].append(item)
-    from sloth.catalogue.apply_set import PREFIX, SET_NAMESPACE  # slow to import
+    from sloth.addon_manager.apply_set import PREFIX, SET_NAMESPACE  # slow to import
 
     return {
         key: parse_stored_applies(items)

@@ -11,13 +11,13 @@ from datetime import datetime
 from http.client import HTTPException
 from typing import TYPE_CHECKING
 
-from sloth.applications.domain import TRAEFIK
+from sloth.applications.ingress import TRAEFIK
 from sloth.errors import ConnectError
-from sloth.health.applications.visit import SECONDS, HttpExchange
-from sloth.health.pods import NAMESPACE
+from sloth.health.applications.http_probe import SECONDS, HttpExchange
+from sloth.health.system_pods import NAMESPACE
 from sloth.kube.workloads.view import Map, number, part, parts, text
-from sloth.model.bookkeeping import mark_as_probes
-from sloth.model.limits import stretched
+from sloth.model.internal_requests import mark_as_probes
+from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -7,8 +7,8 @@ from dataclasses import replace
 from datetime import datetime
 
 from sloth.applications.postgres import is_database_object, is_replicated
-from sloth.health.applications.reading import Namespace
-from sloth.health.applications.rule import AREA, SERVICE_ASTRAY, build_missing_finding, suggest_diagnosis
+from sloth.health.applications.object_listing import Namespace
+from sloth.health.applications.rules import AREA, SERVICE_ASTRAY, build_missing_finding, suggest_diagnosis
 from sloth.health.finding import critical
 from sloth.kube.wire import Object
 from sloth.kube.workloads.problems import find_problem

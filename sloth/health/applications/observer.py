@@ -9,25 +9,24 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.deploys import list_deploys
-from sloth.applications.domain import build_traefik_name, get_tls_secret_name
-from sloth.applications.issuance import has_issuer, read_issuance
-from sloth.applications.journal import LOCK_SECONDS, parse_journal
+from sloth.applications.certificate_issuance import has_issuer, read_issuance
+from sloth.applications.deploy_history import list_deploys
+from sloth.applications.deploy_journal import LOCK_SECONDS, parse_journal
+from sloth.applications.ingress import build_traefik_name, get_tls_secret_name
 from sloth.applications.postgres import is_replicated
 from sloth.errors import ConnectError, KubernetesError
+from sloth.health.applications.competing_ingresses import find_competing_ingresses
+from sloth.health.applications.http_probe import probe_site, read_certificate
 from sloth.health.applications.ingress_pods import IngressPod, Statuses, is_foreign_class, list_ingress_pods, read_status_counts
+from sloth.health.applications.object_listing import Namespace, read_namespaces, select_workloads
 from sloth.health.applications.objects import check_objects
-from sloth.health.applications.parts import WorkloadObserver, identify_workload
 from sloth.health.applications.processes import describe_process, list_mounted_pvcs, name_used_database
-from sloth.health.applications.reading import Namespace, read_namespaces, select_workloads
 from sloth.health.applications.rollouts import find_serving_image
-from sloth.health.applications.rule import WARNING_DAYS
-from sloth.health.applications.second_ingress import find_competing_ingresses
-from sloth.health.applications.visit import probe_site, read_certificate
+from sloth.health.applications.rules import WARNING_DAYS
+from sloth.health.applications.workload_faults import WorkloadObserver, identify_workload
 from sloth.health.certificates import DAY
 from sloth.health.observation import Observation, Site, Visit
-from sloth.health.pods import NAMESPACE
-from sloth.health.tally import (
+from sloth.health.request_counts import (
     FrontPageState,
     Tally,
     count_requests,
@@ -35,6 +34,7 @@ from sloth.health.tally import (
     update_rejection_state,
     update_request_tally,
 )
+from sloth.health.system_pods import NAMESPACE
 from sloth.kube.threads import WIDTH, together
 from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import list_addresses

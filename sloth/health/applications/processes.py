@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.applications.going_back import read_database_name
 from sloth.applications.pods import get_container
+from sloth.applications.rollback import read_database_name
 from sloth.health.observation import Process
-from sloth.kube.workloads.verdict import count_pods, read_state
+from sloth.kube.workloads.object_health import count_pods, read_state
 from sloth.kube.workloads.view import Map, number, part, parts, text
 from sloth.model.finding import ObjectRef
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 
-from sloth.applications.journal import Journal
+from sloth.addon_manager.definition import parse_image_version
+from sloth.applications.deploy_journal import Journal
 from sloth.applications.pods import get_container
-from sloth.catalogue.folder import parse_image_version
-from sloth.health.applications.rule import ROLLOUT_FAILING, build_workload_finding
+from sloth.health.applications.rules import ROLLOUT_FAILING, build_workload_finding
 from sloth.kube.kstatus import health, index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import selects
+from sloth.kube.workloads.object_health import ENDED, count_pods, read_state
+from sloth.kube.workloads.object_relations import selects
 from sloth.kube.workloads.problems import is_problem
-from sloth.kube.workloads.verdict import ENDED, count_pods, read_state
 from sloth.kube.workloads.view import part
 from sloth.model.finding import Finding, ObjectRef
 from sloth.model.severity import Severity

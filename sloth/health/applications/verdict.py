@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from sloth.addon_manager.definition import parse_image_version
 from sloth.applications.application import get_database_name
-from sloth.applications.domain import list_domains
-from sloth.catalogue.folder import parse_image_version
-from sloth.health.applications.rule import describe_health
+from sloth.applications.ingress import list_domains
+from sloth.health.applications.rules import describe_health
+from sloth.health.cluster_view import View
 from sloth.health.observation import Observation, Process
-from sloth.health.view import View
 from sloth.model.finding import Finding, ObjectRef
 from sloth.model.record import Deploy
 from sloth.model.severity import Severity, find_worst_severity

@@ -19,7 +19,14 @@ from sloth.kube.resource import format_object_key
 from sloth.kube.tasks import sleep
 from sloth.kube.wire import JSON, Answer, Object, Request, dumps, fault
 from sloth.kube.workloads.balancer_targets import build_cordon_patch, get_exclusion_label, is_cordoned
-from sloth.kube.workloads.budgets import OWN_WORKLOADS, BlockedPod, allowed, ending, is_operator_managed, select_pods_to_delete
+from sloth.kube.workloads.disruption_budgets import (
+    OWN_WORKLOADS,
+    BlockedPod,
+    allowed,
+    ending,
+    is_operator_managed,
+    select_pods_to_delete,
+)
 from sloth.kube.workloads.drain_rules import (
     Rules,
     Say,
@@ -30,7 +37,7 @@ from sloth.kube.workloads.drain_rules import (
     late,
     silent,
 )
-from sloth.kube.workloads.listing import controller, selects
+from sloth.kube.workloads.object_relations import controller, selects
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.triage import Triage, find_owning_daemon_sets, triage
 from sloth.model.event import Activity

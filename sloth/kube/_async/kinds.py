@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
 from sloth.errors import UsageError
-from sloth.kube.builtin import BUILTIN
+from sloth.kube.builtin_kinds import BUILTIN
 from sloth.kube.connection import Connection
 from sloth.kube.faults import UnknownKindError
 from sloth.kube.resource import Resource, match, select_preferred_versions
@@ -15,7 +15,7 @@ from sloth.kube.wire import Answer, Request
 
 if TYPE_CHECKING:
     from sloth.kube.discovery import Found
-    from sloth.kube.kinds_file import KindsFile
+    from sloth.kube.discovery_cache import KindsFile
 
 
 Folder: TypeAlias = Path | Callable[[], Path]
@@ -62,7 +62,7 @@ class AsyncKinds:
     def _file(self) -> KindsFile | None:
         if self._cache is None:
             return None
-        from sloth.kube.kinds_file import KindsFile
+        from sloth.kube.discovery_cache import KindsFile
 
         folder = self._cache() if callable(self._cache) else self._cache
         return KindsFile(Path(folder), self._connection.cluster_id())

@@ -10,7 +10,7 @@ from sloth.kube.streams import pod_requests
 from sloth.kube.streams.handshake import Upgrade
 from sloth.kube.streams.pod_requests import ExecOptions, choose_best_pod, selector
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import default_container
+from sloth.kube.workloads.object_relations import default_container
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore

@@ -11,7 +11,7 @@ from sloth.kube._async.core import AsyncCore
 from sloth.kube.tasks import aside
 
 if TYPE_CHECKING:
-    from sloth.kube.streams.copying import Copied, Progress
+    from sloth.kube.streams.file_copy import Copied, Progress
     from sloth.kube.streams.listener import Listener
     from sloth.kube.streams.pod_requests import ExecOptions
     from sloth.kube.streams.process import Done, Source
@@ -73,8 +73,8 @@ class AsyncStreams(AsyncCore):
 
     async def _open_process(self, pod: str, namespace: str | None, wanted: ExecOptions) -> AsyncProcess:
         from sloth.kube._async.pods import prepare_exec
+        from sloth.kube.streams.exec_protocol import ExecProtocol
         from sloth.kube.streams.process_async import AsyncProcess
-        from sloth.kube.streams.remote import ExecProtocol
         from sloth.kube.streams.session_async import opened
 
         request = await prepare_exec(self, pod, namespace, wanted)
@@ -97,7 +97,7 @@ class AsyncStreams(AsyncCore):
         >>> (await client.copy_from("web-0", f"{folder}/page.html", "copy.html")).files
         1
         """
-        from sloth.kube.streams.copying import Fetch, explain_copy_error
+        from sloth.kube.streams.file_copy import Fetch, explain_copy_error
 
         fetch = await aside(Fetch, source, Path(target), follow=follow, progress=progress)
         try:
@@ -127,7 +127,7 @@ class AsyncStreams(AsyncCore):
         >>> (await client.copy_to("web-0", "page.html", f"{folder}/copy.html")).files
         1
         """
-        from sloth.kube.streams.copying import CopyToContainer, explain_copy_error
+        from sloth.kube.streams.file_copy import CopyToContainer, explain_copy_error
 
         send = None
         try:
@@ -159,7 +159,7 @@ class AsyncStreams(AsyncCore):
         b'HTTP/1.1 401'
         """
         from sloth.kube._async.pods import find_pod, port_request
-        from sloth.kube.streams.ports import Port
+        from sloth.kube.streams.port_protocol import Port
         from sloth.kube.streams.session_async import opened
         from sloth.kube.streams.tunnel import AsyncTunnel
 

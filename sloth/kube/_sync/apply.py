@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import KubernetesError, raise_all
 from sloth.kube._sync.plan import apply_object, optional, read_live
 from sloth.kube.api import Propagation
-from sloth.kube.applying.handover import build_ownership_patch, moved
+from sloth.kube.applying.field_takeover import build_ownership_patch, moved
 from sloth.kube.applying.inventory import Entry, parent
 from sloth.kube.applying.plan import ApplySet, Change, Plan, build_inventory_entry
 from sloth.kube.faults import ApiError

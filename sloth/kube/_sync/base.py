@@ -15,17 +15,17 @@ import msgspec
 
 from sloth.errors import UsageError
 from sloth.kube._sync.transport import Transport
-from sloth.kube.builtin import BY_NAME
+from sloth.kube.builtin_kinds import BY_NAME
 from sloth.kube.connection import Connection
 from sloth.kube.resource import Resource
+from sloth.kube.response_cache import SNAPSHOT
 from sloth.kube.retry import DEFAULT, Policy
-from sloth.kube.snapshot import SNAPSHOT
 from sloth.kube.threads import sleep, together
 from sloth.kube.wire import Answer, Object, Pause, Request, document
 
 if TYPE_CHECKING:
     from sloth.kube._sync.kinds import Folder, Kinds
-    from sloth.kube.calls import Call, Calls, KindCalls
+    from sloth.kube.generator_calls import Call, Calls, KindCalls
     from sloth.kube.losses import Loss
     from sloth.kube.protobuf.negotiation import Negotiation
     from sloth.kube.telemetry.observer import Observer
@@ -281,7 +281,7 @@ class Base:
         >>> client.run(client.api.get("configmaps", "greeting"))["data"]
         {'text': 'hello'}
         """
-        from sloth.kube.calls import Calls
+        from sloth.kube.generator_calls import Calls
 
         return Calls(self)
 
@@ -292,7 +292,7 @@ class Base:
         >>> client.run(client.kinds.find("po")).plural
         'pods'
         """
-        from sloth.kube.calls import KindCalls
+        from sloth.kube.generator_calls import KindCalls
 
         return KindCalls()
 

@@ -30,13 +30,13 @@ if TYPE_CHECKING:
     from sloth.kube.api import Propagation, Selector
     from sloth.kube.applying.schemas import Schema
     from sloth.kube.resource import Resource
-    from sloth.kube.streams.copying import Copied
+    from sloth.kube.streams.file_copy import Copied
     from sloth.kube.wire import Object
     from sloth.kube.workloads.deleting import How, Target
-    from sloth.kube.workloads.identity import User
     from sloth.kube.workloads.log_lines import LogLine, LogOptions, Source
-    from sloth.kube.workloads.rights import Rights
+    from sloth.kube.workloads.permissions import Rights
     from sloth.kube.workloads.triage import Triage
+    from sloth.kube.workloads.user_info import User
     from sloth.kube.workloads.wait_conditions import Until
     from sloth.model.secret import Secret
 
@@ -418,7 +418,7 @@ class Client(Streams):
         >>> client.cp(f"web-0:{folder}/copy.html", Path("back.html")).files
         1
         """
-        from sloth.kube.streams.copying import parse_copy_paths
+        from sloth.kube.streams.file_copy import parse_copy_paths
 
         pod, path, space, local = parse_copy_paths(source, target)
         if isinstance(source, Path):

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
 from sloth.errors import UsageError
-from sloth.kube.builtin import BUILTIN
+from sloth.kube.builtin_kinds import BUILTIN
 from sloth.kube.connection import Connection
 from sloth.kube.faults import UnknownKindError
 from sloth.kube.resource import Resource, match, select_preferred_versions
@@ -16,7 +16,7 @@ from sloth.kube.wire import Answer, Request
 
 if TYPE_CHECKING:
     from sloth.kube.discovery import Found
-    from sloth.kube.kinds_file import KindsFile
+    from sloth.kube.discovery_cache import KindsFile
 
 
 Folder: TypeAlias = Path | Callable[[], Path]
@@ -63,7 +63,7 @@ class Kinds:
     def _file(self) -> KindsFile | None:
         if self._cache is None:
             return None
-        from sloth.kube.kinds_file import KindsFile
+        from sloth.kube.discovery_cache import KindsFile
 
         folder = self._cache() if callable(self._cache) else self._cache
         return KindsFile(Path(folder), self._connection.cluster_id())

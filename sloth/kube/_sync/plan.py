@@ -9,9 +9,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.errors import SlothError, UsageError, raise_all
-from sloth.kube.applying.consent import add_losses
-from sloth.kube.applying.difference import diff_objects, fingerprint_change
-from sloth.kube.applying.handover import (
+from sloth.kube.applying.bulk_reads import build_page_request, find_targets_on_page, groups
+from sloth.kube.applying.data_loss_consent import add_losses
+from sloth.kube.applying.field_diff import diff_objects, fingerprint_change
+from sloth.kube.applying.field_takeover import (
     find_entries_to_take_over,
     find_leftover_entries,
     has_only_own_conflicts,
@@ -20,12 +21,10 @@ from sloth.kube.applying.handover import (
     patch,
 )
 from sloth.kube.applying.inventory import KEEP, PART_OF, Entry, compute_apply_set_id, has_keep_annotation, members
-from sloth.kube.applying.live import build_page_request, find_targets_on_page, groups
 from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.noop_detection import unchanged
 from sloth.kube.applying.plan import ApplySet, Change, Plan, build_inventory_entry, stage
-from sloth.kube.applying.refusals import add_manifest_positions, find_immutable_causes, immutable, may_recreate, reasons
-from sloth.kube.applying.unchanged import unchanged
-from sloth.kube.applying.work import (
+from sloth.kube.applying.planned_object import (
     PlannedObject,
     build_object_to_apply,
     build_recreation_dry_run,
@@ -33,6 +32,7 @@ from sloth.kube.applying.work import (
     read_crd_kind,
     refuse_duplicates,
 )
+from sloth.kube.applying.rejection_errors import add_manifest_positions, find_immutable_causes, immutable, may_recreate, reasons
 from sloth.kube.faults import ApiError
 from sloth.kube.losses import Loss, find_losses
 from sloth.kube.resource import Resource

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.checking import Checked, checked, collect_crd_schemas
 from sloth.kube.applying.manifests import Manifest
+from sloth.kube.applying.schema_findings import Checked, checked, collect_crd_schemas
 from sloth.kube.applying.schemas import (
     Schema,
     SchemaCache,

@@ -19,7 +19,7 @@ from dataclasses import asdict, dataclass, fields, replace
 from typing import Any, TypeAlias
 
 from sloth.errors import CredentialsError, KubernetesError, UsageError
-from sloth.kube.applying.difference import is_secret
+from sloth.kube.applying.field_diff import is_secret
 from sloth.kube.applying.inventory import compute_apply_set_id
 from sloth.kube.applying.manifests import Manifest
 from sloth.kube.applying.plan import ApplySet, Plan

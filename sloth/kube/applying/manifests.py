@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.files.compose_file import COMPOSE_ADVICE, COMPOSE_HINT
+from sloth.files.compose_advice import COMPOSE_ADVICE, COMPOSE_HINT
 from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
 from sloth.files.yaml_nodes import MAX_BYTES, Budget, TooLarge
 from sloth.kube.applying.field_positions import Step, find_duplicate_key, locate_field

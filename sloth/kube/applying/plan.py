@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
-from sloth.kube.applying.difference import Field
+from sloth.kube.applying.field_diff import Field
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.wire import Object, dumps

@@ -11,7 +11,7 @@ from typing import Any, Protocol
 import msgspec
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.difference import is_secret, may_repeat_secret_values
+from sloth.kube.applying.field_diff import is_secret, may_repeat_secret_values
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object, dumps
 

@@ -19,7 +19,7 @@ from sloth.kube.audit.journal import Journal
 from sloth.kube.request import is_dry_run
 from sloth.kube.telemetry.observer import About, Begun, Outcome
 from sloth.model.author import find_author, person
-from sloth.model.bookkeeping import IS_PROBE
+from sloth.model.internal_requests import IS_PROBE
 
 __all__ = ["Auditor", "describe", "person", "result_of"]
 

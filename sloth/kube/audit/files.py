@@ -16,9 +16,9 @@ from pathlib import Path
 
 import msgspec
 
-from sloth.files.prepared_types import prepare
-from sloth.files.presence import is_dir
-from sloth.kube.audit.chain import START, ZERO_HASH, ChainPosition
+from sloth.files.msgspec_types import prepare
+from sloth.files.path_exists import is_dir
+from sloth.kube.audit.hash_chain import START, ZERO_HASH, ChainPosition
 
 CURRENT = "audit.jsonl"
 _OLD = re.compile(r"audit\.(\d{12})-(\d{12})\.jsonl")

@@ -15,8 +15,8 @@ from typing import Any
 from sloth.errors import StateError
 from sloth.files.folders import private
 from sloth.kube.audit import files
-from sloth.kube.audit.chain import ChainPosition, build_torn_line_entry, sealed, verify_line_hash
 from sloth.kube.audit.files import Head
+from sloth.kube.audit.hash_chain import ChainPosition, build_torn_line_entry, sealed, verify_line_hash
 
 LIMIT = 64 << 20  # bytes of a file, after which a new one is begun
 

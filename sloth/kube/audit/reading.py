@@ -14,9 +14,9 @@ import msgspec
 
 from sloth.errors import StateError
 from sloth.files.folders import folder_exists
-from sloth.files.presence import is_file
+from sloth.files.path_exists import is_file
 from sloth.kube.audit import files
-from sloth.kube.audit.chain import ChainPosition, Finding, Verifier, verify_line_hash
+from sloth.kube.audit.hash_chain import ChainPosition, Finding, Verifier, verify_line_hash
 from sloth.kube.connection import Connection
 
 _BLOCK_BYTES = 1 << 16

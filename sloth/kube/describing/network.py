@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from datetime import datetime
 
 from sloth.kube.api import format_label_selector
-from sloth.kube.describing.around import SERVICE_NAME, RelatedObjects
-from sloth.kube.describing.text import Text, flatten
+from sloth.kube.describing.description_blocks import Text, flatten
+from sloth.kube.describing.related_objects import SERVICE_NAME, RelatedObjects
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts
 

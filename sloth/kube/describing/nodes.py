@@ -5,11 +5,11 @@ from __future__ import annotations
 from datetime import datetime
 from decimal import Decimal
 
-from sloth.kube.describing.around import RelatedObjects
-from sloth.kube.describing.text import Text
+from sloth.kube.describing.description_blocks import Text
+from sloth.kube.describing.related_objects import RelatedObjects
 from sloth.kube.wire import Object
+from sloth.kube.workloads.pod_resources import sum_resource
 from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, format_percent, parse_quantity
-from sloth.kube.workloads.requests import sum_resource
 from sloth.kube.workloads.times import format_age
 from sloth.kube.workloads.view import Map
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import base64
 from datetime import datetime
 
-from sloth.kube.describing.around import RelatedObjects
-from sloth.kube.describing.text import Link, Text, humanize_field_name, omit_keys
+from sloth.kube.describing.description_blocks import Link, Text, humanize_field_name, omit_keys
+from sloth.kube.describing.related_objects import RelatedObjects
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 from datetime import datetime
 
-from sloth.kube.describing.around import RelatedObjects
-from sloth.kube.describing.text import Link, Text, flatten, humanize_field_name, omit_keys
+from sloth.kube.describing.description_blocks import Link, Text, flatten, humanize_field_name, omit_keys
+from sloth.kube.describing.related_objects import RelatedObjects
 from sloth.kube.wire import Object
 from sloth.kube.workloads.times import format_age
 from sloth.kube.workloads.view import Map, part, parts

@@ -2,7 +2,7 @@
 
     losses = client.run(find_losses("delete", live))
 
-The rules do no I/O themselves. They are written as calls (see `sloth.kube.calls`), so both the sync and the async client can run
+The rules do no I/O themselves. They are written as calls (see `sloth.kube.generator_calls`), so both the sync and the async client can run
 them.
 """
 

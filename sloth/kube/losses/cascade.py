@@ -9,10 +9,10 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from sloth.kube.builtin import BY_NAME
-from sloth.kube.calls import Call
-from sloth.kube.losses.definitions import read_custom_objects
-from sloth.kube.losses.objects import get_built_in_kind, is_custom, is_custom_group, namespace_of, owners_of, uid_of
+from sloth.kube.builtin_kinds import BY_NAME
+from sloth.kube.generator_calls import Call
+from sloth.kube.losses.crd_changes import read_custom_objects
+from sloth.kube.losses.object_properties import get_built_in_kind, is_custom, is_custom_group, namespace_of, owners_of, uid_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.losses.stateful_sets import deletes_claims, get_pod_ordinals, read_claims
 from sloth.kube.resource import Resource

@@ -5,14 +5,14 @@ Sources: keda.sh, "ScaledObject specification" and "ScaledJob specification"; ar
 
 from __future__ import annotations
 
-from sloth.kube.builtin import BY_NAME
-from sloth.kube.calls import Call
+from sloth.kube.builtin_kinds import BY_NAME
+from sloth.kube.generator_calls import Call
 from sloth.kube.losses.mounts import count_job_pods, read_int_field
-from sloth.kube.losses.objects import get_built_in_kind, group_of, namespace_of, spec_of, uid_of
+from sloth.kube.losses.object_properties import get_built_in_kind, group_of, namespace_of, spec_of, uid_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.losses.scaling import read_replicas_path
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.view import Map, part
 
 _KEDA_MAXIMUM = 100  # the default of `maxReplicaCount`

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import zip_longest
 
 from sloth.kube.losses.loss import Loss, format_named_list, make_loss
-from sloth.kube.losses.objects import get_built_in_kind, is_custom
+from sloth.kube.losses.object_properties import get_built_in_kind, is_custom
 from sloth.kube.secret_data import fold_string_data
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object

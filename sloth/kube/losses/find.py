@@ -6,12 +6,21 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from sloth.kube.api import Propagation
-from sloth.kube.calls import Call
+from sloth.kube.generator_calls import Call
 from sloth.kube.losses.cascade import Cascade
-from sloth.kube.losses.definitions import find_crd_change_losses
+from sloth.kube.losses.concurrent_writers import WriterSearch
+from sloth.kube.losses.crd_changes import find_crd_change_losses
 from sloth.kube.losses.fields import SLOTH, find_field_losses, find_secret_key_losses, is_foreign_value
 from sloth.kube.losses.loss import Action, Loss, Write, format_named_list, make_loss
-from sloth.kube.losses.objects import get_built_in_kind, is_custom, is_custom_group, namespace_of, owners_of, spec_of, uid_of
+from sloth.kube.losses.object_properties import (
+    get_built_in_kind,
+    is_custom,
+    is_custom_group,
+    namespace_of,
+    owners_of,
+    spec_of,
+    uid_of,
+)
 from sloth.kube.losses.operators import (
     find_dropped_database,
     find_finalizer_losses,
@@ -27,7 +36,6 @@ from sloth.kube.losses.stateful_sets import (
     read_dropped_claims,
 )
 from sloth.kube.losses.volumes import describe_claim_deletion, describe_volume_deletion, find_reclaim_policy_losses, is_ephemeral
-from sloth.kube.losses.writers import WriterSearch
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.resource import format_object_title
 from sloth.kube.well_known import KINDS_WITH_CONTENT

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from sloth.kube.losses.objects import group_of, is_custom, spec_of
+from sloth.kube.losses.object_properties import group_of, is_custom, spec_of
 from sloth.kube.pod_security import get_pod_template
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text

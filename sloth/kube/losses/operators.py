@@ -7,7 +7,7 @@ helm-controller; the backup controllers of longhorn-manager.
 from __future__ import annotations
 
 from sloth.kube.losses.loss import Loss, make_loss
-from sloth.kube.losses.objects import group_of, is_custom, namespace_of, spec_of
+from sloth.kube.losses.object_properties import group_of, is_custom, namespace_of, spec_of
 from sloth.kube.wire import Object
 
 _STORAGE = {"VolumeSnapshot", "VolumeSnapshotContent", "Volume"}

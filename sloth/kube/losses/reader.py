@@ -8,8 +8,8 @@ from http import HTTPStatus
 
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.api import EVERY, PAGE, parse_list_page
-from sloth.kube.calls import Call, defer_to_client
-from sloth.kube.losses.objects import group_of, is_custom_group, namespace_of, uid_of
+from sloth.kube.generator_calls import Call, defer_to_client
+from sloth.kube.losses.object_properties import group_of, is_custom_group, namespace_of, uid_of
 from sloth.kube.resource import Resource, select_preferred_versions
 from sloth.kube.wire import JSON, METADATA, Answer, Object, Request, loads
 

@@ -7,14 +7,14 @@ from http import HTTPStatus
 import msgspec
 
 from sloth.kube.api import Propagation, parse_list_page
-from sloth.kube.calls import Call
 from sloth.kube.dry_run import as_dry_run
+from sloth.kube.generator_calls import Call
+from sloth.kube.losses.concurrent_writers import WITH_PODS, find_second_writers
 from sloth.kube.losses.find import find_all_losses, find_losses
 from sloth.kube.losses.loss import Loss, Write
-from sloth.kube.losses.objects import is_custom_group, spec_of
+from sloth.kube.losses.object_properties import is_custom_group, spec_of
 from sloth.kube.losses.reader import READ_ERRORS
 from sloth.kube.losses.scaling import simulate_scaling
-from sloth.kube.losses.writers import WITH_PODS, find_second_writers
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.request import parse_request_subject
 from sloth.kube.wire import JSON, Answer, Object, Request, loads

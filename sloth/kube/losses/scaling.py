@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from sloth.kube.builtin import BY_NAME
-from sloth.kube.calls import Call
-from sloth.kube.losses.objects import is_custom, namespace_of, spec_of
+from sloth.kube.builtin_kinds import BY_NAME
+from sloth.kube.generator_calls import Call
+from sloth.kube.losses.object_properties import is_custom, namespace_of, spec_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.wire import Object

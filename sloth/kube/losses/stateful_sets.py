@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Container, Iterable
 
-from sloth.kube.builtin import BY_NAME
-from sloth.kube.calls import Call
+from sloth.kube.builtin_kinds import BY_NAME
+from sloth.kube.generator_calls import Call
 from sloth.kube.losses.loss import Loss, make_loss
-from sloth.kube.losses.objects import namespace_of, owners_of, spec_of
+from sloth.kube.losses.object_properties import namespace_of, owners_of, spec_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.wire import Object
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from sloth.kube.builtin import BY_NAME
-from sloth.kube.calls import Call
+from sloth.kube.builtin_kinds import BY_NAME
+from sloth.kube.generator_calls import Call
 from sloth.kube.losses.loss import Loss, make_loss
-from sloth.kube.losses.objects import get_built_in_kind, namespace_of, owners_of, spec_of, uid_of
+from sloth.kube.losses.object_properties import get_built_in_kind, namespace_of, owners_of, spec_of, uid_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.wire import Object
 from sloth.model.volume import get_reclaim_policy

@@ -14,20 +14,20 @@ from typing import Any
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 
-from sloth.kube.protobuf import values
-from sloth.kube.protobuf.descriptions import META, RUNTIME, DescriptorRegistry
-from sloth.kube.protobuf.values import ConvertFunction
+from sloth.kube.protobuf import special_types
+from sloth.kube.protobuf.descriptors import META, RUNTIME, DescriptorRegistry
+from sloth.kube.protobuf.special_types import ConvertFunction
 
 _SCHEMAS = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions."
 _SCALAR_CONVERTERS: dict[str, ConvertFunction] = {
-    "k8s.io.apimachinery.pkg.api.resource.Quantity": values.convert_quantity,
-    "k8s.io.apimachinery.pkg.api.resource.QuantityValue": values.convert_quantity,
-    "k8s.io.apimachinery.pkg.util.intstr.IntOrString": values.convert_int_or_string,
-    f"{META}.Time": values.convert_time,
-    f"{META}.MicroTime": values.convert_micro_time,
-    f"{META}.Duration": values.convert_duration,
-    f"{META}.FieldsV1": values.convert_fields_v1,
-    **{f"{_SCHEMAS}{version}.JSON": values.within for version in ("v1", "v1beta1")},
+    "k8s.io.apimachinery.pkg.api.resource.Quantity": special_types.convert_quantity,
+    "k8s.io.apimachinery.pkg.api.resource.QuantityValue": special_types.convert_quantity,
+    "k8s.io.apimachinery.pkg.util.intstr.IntOrString": special_types.convert_int_or_string,
+    f"{META}.Time": special_types.convert_time,
+    f"{META}.MicroTime": special_types.convert_micro_time,
+    f"{META}.Duration": special_types.convert_duration,
+    f"{META}.FieldsV1": special_types.convert_fields_v1,
+    **{f"{_SCHEMAS}{version}.JSON": special_types.within for version in ("v1", "v1beta1")},
 }
 # Protobuf says what an object is in its envelope alone. Of objects within objects that are stored, these are the only ones whose
 # JSON says it too (k8s.io/kubernetes, pkg/apis/apps/v1, conversion.go).
@@ -36,9 +36,9 @@ _SCHEMA_UNION_CONVERTERS: dict[str, Callable[[ConvertFunction], ConvertFunction]
     f"{_SCHEMAS}{version}.JSONSchemaPropsOr{what}": made
     for version in ("v1", "v1beta1")
     for what, made in (
-        ("Array", values.make_schema_or_array_converter),
-        ("Bool", values.make_schema_or_bool_converter),
-        ("StringArray", values.make_schema_or_names_converter),
+        ("Array", special_types.make_schema_or_array_converter),
+        ("Bool", special_types.make_schema_or_bool_converter),
+        ("StringArray", special_types.make_schema_or_names_converter),
     )
 }
 
@@ -111,7 +111,7 @@ class Converter:
         if name in _SCHEMA_UNION_CONVERTERS:
             schema: Any = descriptor.fields_by_name["schema"].message_type
             return _SCHEMA_UNION_CONVERTERS[name](self._made(schema))
-        return values.items if name in self._known.lists else _SCALAR_CONVERTERS.get(name)
+        return special_types.items if name in self._known.lists else _SCALAR_CONVERTERS.get(name)
 
     def _add_field_converters(self, plan: Plan, descriptor: Descriptor) -> None:
         traits = self._known.get_field_traits(descriptor)

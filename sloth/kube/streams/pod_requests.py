@@ -10,9 +10,9 @@ from sloth.errors import KubernetesError
 from sloth.kube.api import format_label_selector
 from sloth.kube.kstatus import has_ready_condition
 from sloth.kube.resource import Resource
+from sloth.kube.streams.exec_protocol import PROTOCOLS
 from sloth.kube.streams.handshake import Upgrade, build_upgrade_request
-from sloth.kube.streams.ports import PROTOCOL
-from sloth.kube.streams.remote import PROTOCOLS
+from sloth.kube.streams.port_protocol import PROTOCOL
 from sloth.kube.wire import Object
 
 

@@ -8,9 +8,9 @@ from functools import partial
 from types import TracebackType
 from typing import BinaryIO, TypeAlias
 
-from sloth.kube.streams.channels import FRAME_SIZE, Piece
-from sloth.kube.streams.remote import STDERR, STDOUT, ExecProtocol
+from sloth.kube.streams.exec_protocol import STDERR, STDOUT, ExecProtocol
 from sloth.kube.streams.session import Session
+from sloth.kube.streams.websocket_channels import FRAME_SIZE, Piece
 
 Source: TypeAlias = bytes | BinaryIO | Iterable[bytes]
 LOW = 512 * 1024  # bytes under way; at fewer, more input is read

@@ -8,10 +8,10 @@ from functools import partial
 from types import TracebackType
 
 from sloth.kube.streams import process
-from sloth.kube.streams.channels import Piece
+from sloth.kube.streams.exec_protocol import STDERR, STDOUT, ExecProtocol
 from sloth.kube.streams.process import Done, Source, chunks
-from sloth.kube.streams.remote import STDERR, STDOUT, ExecProtocol
 from sloth.kube.streams.session_async import AsyncSession
+from sloth.kube.streams.websocket_channels import Piece
 
 
 class AsyncProcess:

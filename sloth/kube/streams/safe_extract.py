@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
 
 from sloth.errors import KubernetesError
-from sloth.kube.streams.untar import Entry
-from sloth.model.words import make_printable
+from sloth.kube.streams.tar_reader import Entry
+from sloth.model.text_formatting import make_printable
 
 _OPEN_DIRECTORY_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _CREATE_FILE_FLAGS = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC

@@ -7,7 +7,7 @@ from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING
 
-from sloth.kube.streams.ports import Port
+from sloth.kube.streams.port_protocol import Port
 
 if TYPE_CHECKING:
     from sloth.kube.streams.session import Session

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import is_node_ready
+from sloth.kube.workloads.object_health import is_node_ready
 from sloth.kube.workloads.view import Map, part, parts
 from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION, NO_BALANCERS_LABEL, TO_BE_DELETED
 

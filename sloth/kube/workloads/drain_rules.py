@@ -10,10 +10,10 @@ from typing import Literal
 from sloth.errors import KubernetesError
 from sloth.kube.api import Selector
 from sloth.kube.resource import format_object_key
-from sloth.kube.workloads.budgets import BlockedPod
+from sloth.kube.workloads.disruption_budgets import BlockedPod
 from sloth.kube.workloads.triage import Allow, Triage
 from sloth.model.event import BlockingPod, PodNote
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 Say = Callable[[str], None]
 _OPERATOR_BUDGET_ADVICE = (

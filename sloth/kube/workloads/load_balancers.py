@@ -9,7 +9,7 @@ from datetime import datetime
 from sloth.kube.kstatus import health
 from sloth.kube.wire import Object
 from sloth.kube.workloads.events import drop_resolved_failures, get_last_seen_time, sort_by_last_seen
-from sloth.kube.workloads.state import RECONCILING
+from sloth.kube.workloads.object_state import RECONCILING
 from sloth.kube.workloads.times import measure_age
 from sloth.kube.workloads.view import part, text
 

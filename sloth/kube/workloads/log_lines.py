@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 
 from sloth.errors import UsageError
 from sloth.kube.wire import Object, Request
-from sloth.kube.workloads.listing import default_container
+from sloth.kube.workloads.object_relations import default_container
 
 MAX_FOLLOWED_LOGS = 50  # logs that are followed at once: each has a connection of the client's pool
 MAX_LINE_BYTES = 1 << 20  # bytes of a line; one that is longer comes in parts

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sloth.errors import KubernetesError
-from sloth.kube.calls import Call, request_response
+from sloth.kube.generator_calls import Call, request_response
 from sloth.kube.wire import Request
 
 

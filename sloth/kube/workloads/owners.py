@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.revisions import HASH
 from sloth.kube.workloads.view import part, text
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from sloth.kube.workloads.conventions import list_maps
-from sloth.kube.workloads.state import FOREVER, State, Tone
+from sloth.kube.workloads.object_health import is_sick, read_state
+from sloth.kube.workloads.object_state import FOREVER, State, Tone
+from sloth.kube.workloads.status_conventions import list_maps
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import is_sick, read_state
 from sloth.kube.workloads.view import Map, part, parts, text
 from sloth.model.finding import Finding, create_evidence
 from sloth.model.redaction import redact

@@ -15,7 +15,7 @@ from sloth.kube.api import PatchKind, format_label_selector
 from sloth.kube.resource import Resource
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 
 REVISION_ANNOTATION = "deployment.kubernetes.io/revision"
 CAUSE = "kubernetes.io/change-cause"

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 
 MIRROR = "kubernetes.io/config.mirror"
 

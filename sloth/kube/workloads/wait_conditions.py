@@ -13,7 +13,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube.kstatus import index_conditions
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 Until: TypeAlias = str | Sequence[str] | Callable[[Object], bool]
 """`""`: ready (kstatus); `Ready`, `Ready=False`: that condition; `delete`: gone; what kubectl's `--for` takes;

@@ -7,7 +7,7 @@ import os
 from sloth.errors import ConfigError
 from sloth.micro.brokers.base import Broker, Message
 from sloth.micro.brokers.memory import MemoryBroker
-from sloth.micro.per_loop import resources
+from sloth.micro.loop_resources import resources
 
 __all__ = ["Broker", "Message", "open_broker", "use_broker"]
 NATS_SCHEMES = ("nats://", "tls://")

@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 from prometheus_client import Gauge
 
 from sloth.micro.brokers.base import Message, Subscription
-from sloth.micro.per_loop import cancel, run_in_background, spawn_detached_task
+from sloth.micro.loop_resources import cancel, run_in_background, spawn_detached_task
 
 log = logging.getLogger("sloth.micro")
 DRAIN_SECONDS = 20  # within the 30 that Kubernetes gives a pod

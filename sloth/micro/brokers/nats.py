@@ -21,13 +21,13 @@ from nats.aio.msg import Msg
 
 from sloth.kube.retry import Policy
 from sloth.kube.tasks import sleep
-from sloth.micro.brokers import streams, upkeep
+from sloth.micro.brokers import stream_maintenance, streams
 from sloth.micro.brokers.base import HANDLERS_VARIABLE, BuiltInBroker, Message, Subscription, parse_handlers
-from sloth.micro.brokers.nats_wire import FAILURES, PREFIX, RESPONSE_SECONDS, check_message_size, flush_to_server
-from sloth.micro.brokers.puller import Puller
+from sloth.micro.brokers.jetstream_consumer import Puller
+from sloth.micro.brokers.nats_common import FAILURES, PREFIX, RESPONSE_SECONDS, check_message_size, flush_to_server
 from sloth.micro.brokers.queue_group import QueueMember
 from sloth.micro.dropped_events import report_no_subscriber
-from sloth.micro.per_loop import resources, run_in_background
+from sloth.micro.loop_resources import resources, run_in_background
 from sloth.micro.urls import has_valid_host_and_port, parse_options
 
 log = logging.getLogger("sloth.micro")
@@ -60,12 +60,12 @@ class NatsBroker(BuiltInBroker):
             resources().run(self._inspect_stream_periodically())
 
     async def _inspect_stream_periodically(self) -> None:
-        pause = upkeep.INTERVAL_SECONDS / 32  # early at first, while somebody watches the rollout
+        pause = stream_maintenance.INTERVAL_SECONDS / 32  # early at first, while somebody watches the rollout
         while True:
             await asyncio.sleep(pause)
-            pause = min(2 * pause, upkeep.INTERVAL_SECONDS)
+            pause = min(2 * pause, stream_maintenance.INTERVAL_SECONDS)
             try:
-                await upkeep.inspect_stream(await self._connect())
+                await stream_maintenance.inspect_stream(await self._connect())
             except FAILURES as error:
                 await self._note_problem(error)
 

@@ -12,7 +12,7 @@ from nats.errors import NoRespondersError
 from sloth.kube.tasks import sleep
 from sloth.micro.brokers.backlog import Backlog
 from sloth.micro.brokers.base import Message, Subscription
-from sloth.micro.brokers.nats_wire import PREFIX, RESPONSE_SECONDS, flush_to_server
+from sloth.micro.brokers.nats_common import PREFIX, RESPONSE_SECONDS, flush_to_server
 
 
 class QueueMember:

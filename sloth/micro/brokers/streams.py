@@ -18,7 +18,7 @@ from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
 from sloth.micro.brokers.base import OWNER_VARIABLE, SOLE_OWNER, Message
-from sloth.micro.brokers.nats_wire import PREFIX, RESPONSE_SECONDS, check_message_size
+from sloth.micro.brokers.nats_common import PREFIX, RESPONSE_SECONDS, check_message_size
 
 log = logging.getLogger("sloth.micro")
 STREAM = "SLOTH_EVENTS"

@@ -11,8 +11,8 @@ from sloth.kube.retry import Policy
 from sloth.micro.actions import Action, Request
 from sloth.micro.client import metrics
 from sloth.micro.client.breaker import Breaker, Circuit
+from sloth.micro.client.endpoint_pool import Pool
 from sloth.micro.client.options import ClientOptions
-from sloth.micro.client.pool import Pool
 from sloth.micro.client.target import Target
 from sloth.micro.client.transport import Response, Socket, TransportError
 from sloth.micro.codecs import CODECS, JSON, find_body_codec
@@ -28,10 +28,10 @@ from sloth.micro.context import (
 )
 from sloth.micro.faults import Fault
 from sloth.micro.files import File, parse_file_body
-from sloth.micro.per_loop import resources
+from sloth.micro.loop_resources import resources
 from sloth.micro.registries import Endpoint
 from sloth.micro.routes import parse_duration
-from sloth.micro.starting import is_starting
+from sloth.micro.startup_state import is_starting
 from sloth.micro.tracing import inject, span
 
 T = TypeVar("T")

@@ -23,7 +23,7 @@ from sloth.micro.client.transport import (
     TransportError,
     has_unread_data,
 )
-from sloth.micro.per_loop import resources
+from sloth.micro.loop_resources import resources
 from sloth.micro.registries import Endpoint
 
 _FAILURES = (aiohttp.ClientError, OSError)

@@ -9,7 +9,7 @@ from urllib.parse import unquote
 
 from sloth.micro.actions import Request
 from sloth.micro.client.transport import Closed, Response, Socket, Transport, TransportError
-from sloth.micro.per_loop import cancel
+from sloth.micro.loop_resources import cancel
 from sloth.micro.registries import Endpoint
 
 Message = dict[str, Any]

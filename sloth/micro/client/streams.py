@@ -11,8 +11,8 @@ from sloth.micro.client.transport import Closed, Socket
 from sloth.micro.codecs import Codec
 from sloth.micro.context import remaining_seconds
 from sloth.micro.faults import Fault
+from sloth.micro.loop_resources import cancel
 from sloth.micro.parameters import Parameter
-from sloth.micro.per_loop import cancel
 
 
 async def read_stream(method: Method, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> AsyncGenerator[Any, None]:

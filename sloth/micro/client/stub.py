@@ -11,8 +11,8 @@ from sloth.micro.client.calls import Method
 from sloth.micro.client.options import ClientOptions
 from sloth.micro.client.streams import read_stream
 from sloth.micro.client.target import Target
-from sloth.micro.pending import PendingCall, detect_missing_await
 from sloth.micro.threads import is_blocking, is_in_handler_thread, run_async
+from sloth.micro.unawaited_calls import PendingCall, detect_missing_await
 
 S = TypeVar("S", bound=ServiceLike)
 

@@ -10,16 +10,16 @@ from typing import Any, cast
 
 from sloth.errors import ConfigError
 from sloth.micro.actions import ServiceLike
+from sloth.micro.client.endpoint_pool import Pool
 from sloth.micro.client.memory import MemoryTransport
 from sloth.micro.client.options import ClientOptions
-from sloth.micro.client.pool import Pool
 from sloth.micro.client.transport import Transport
-from sloth.micro.local import find_local_app
-from sloth.micro.per_loop import resources
+from sloth.micro.local_services import find_local_app
+from sloth.micro.loop_resources import resources
 from sloth.micro.registries import Endpoint, open_registry, parse_endpoint
 from sloth.micro.registries.memory import MemoryRegistry
 from sloth.micro.router import Router
-from sloth.net.trust import create_private_tls_context
+from sloth.net.tls_trust import create_private_tls_context
 
 _HERE = (Endpoint("memory"),)
 

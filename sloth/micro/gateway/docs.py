@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from sloth.micro.gateway.claims import DOCS_PATH, OPENAPI_PATH, Table
+from sloth.micro.gateway.route_claims import DOCS_PATH, OPENAPI_PATH, Table
 from sloth.micro.routes import OPENAPI_EXTENSION, Route
 from sloth.micro.security_schemes import (
     BEARER_SCHEME,

@@ -13,11 +13,11 @@ from typing import Any
 from msgspec.structs import replace
 
 from sloth.errors import ConfigError
-from sloth.micro.gateway.claims import Accepted, Table
 from sloth.micro.gateway.envoy.listeners import identity_headers_regex
 from sloth.micro.gateway.envoy.routes import retry_policy
 from sloth.micro.gateway.middleware import merge_chain
-from sloth.micro.gateway.paths import PathIndex, static_prefix, template_to_regex
+from sloth.micro.gateway.path_templates import PathIndex, static_prefix, template_to_regex
+from sloth.micro.gateway.route_claims import Accepted, Table
 from sloth.micro.gateway.settings import GatewaySettings, Jwt
 from sloth.micro.routes import (
     CLIENT_HEADER,

@@ -23,12 +23,18 @@ from sloth.kube import ApiError, AsyncClient, AsyncInformer
 from sloth.kube.resource import format_object_key
 from sloth.kube.retry import Policy
 from sloth.micro.gateway import pod
-from sloth.micro.gateway.claims import Table
-from sloth.micro.gateway.documents import DocumentFetcher
+from sloth.micro.gateway.config_publisher import Publisher, open_publisher, prepare_folder
 from sloth.micro.gateway.envoy.common import GatewayLayout
-from sloth.micro.gateway.publisher import Publisher, open_publisher, prepare_folder
+from sloth.micro.gateway.openapi_fetcher import DocumentFetcher
+from sloth.micro.gateway.route_claims import Table
+from sloth.micro.gateway.service_discovery import (
+    build_route_table,
+    document_path,
+    find_endpoints,
+    is_claiming_routes,
+    split_slices_by_pod,
+)
 from sloth.micro.gateway.settings import GatewaySettings, read_settings
-from sloth.micro.gateway.sources import build_route_table, document_path, find_endpoints, is_claiming_routes, split_slices_by_pod
 from sloth.micro.gateway.versions import Declaration, group_pods_by_version, has_per_pod_routes
 from sloth.micro.logs import start_logging
 from sloth.micro.routes import PROJECT_LABEL, ROUTES_ANNOTATION, Refusal

@@ -12,7 +12,7 @@ from http.client import HTTPException
 import msgspec
 
 from sloth.micro.mover.backlogs import fetch_http_page
-from sloth.micro.mover.carrier import EventForwarder, Move, log
+from sloth.micro.mover.event_forwarder import EventForwarder, Move, log
 
 
 async def _run_mover(move: Move) -> None:

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Mapping
 
 from sloth.micro.brokers.backlog import IN_MEMORY_METRIC
-from sloth.micro.brokers.nats_wire import PREFIX
+from sloth.micro.brokers.nats_common import PREFIX
 from sloth.micro.mover.listener import CLIENT_NAME
 from sloth.micro.routes import METRICS_PATH
 

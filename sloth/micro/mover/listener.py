@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from sloth.kube.tasks import sleep
 from sloth.micro.brokers.base import Message
-from sloth.micro.brokers.nats_wire import PREFIX
-from sloth.micro.per_loop import run_in_background
+from sloth.micro.brokers.nats_common import PREFIX
+from sloth.micro.loop_resources import run_in_background
 
 CLIENT_NAME = "sloth-mover"
 _MEMBERS = 1000

@@ -10,7 +10,7 @@ from contextlib import AbstractAsyncContextManager, aclosing
 from urllib.parse import urlsplit
 
 from sloth.errors import ConfigError
-from sloth.micro.per_loop import resources
+from sloth.micro.loop_resources import resources
 from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.registries.memory import MemoryRegistry, StaticRegistry
 from sloth.micro.urls import check_http_url, parse_options

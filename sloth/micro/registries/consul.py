@@ -18,10 +18,10 @@ from urllib.parse import quote, urlsplit
 import aiohttp
 import msgspec
 
-from sloth.micro.per_loop import resources, run_in_background
+from sloth.micro.loop_resources import resources, run_in_background
 from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.urls import format_url, parse_options
-from sloth.net.trust import create_private_tls_context
+from sloth.net.tls_trust import create_private_tls_context
 
 log = logging.getLogger("sloth.micro")
 _FAILURES = (aiohttp.ClientError, OSError)

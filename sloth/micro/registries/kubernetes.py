@@ -19,7 +19,7 @@ from dns.resolver import Resolver
 from sloth.kube import ApiError, AsyncClient, AsyncInformer
 from sloth.kube.in_cluster import ACCOUNT, in_cluster
 from sloth.kube.retry import Policy
-from sloth.micro.per_loop import resources, run_in_background
+from sloth.micro.loop_resources import resources, run_in_background
 from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.registries.dns import DnsOptions, DnsRegistry
 from sloth.micro.urls import format_url, parse_options

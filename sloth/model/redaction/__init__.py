@@ -1,6 +1,7 @@
 """Detects and redacts secrets for all of sloth, and recognizes the placeholders that redaction leaves behind."""
 
 from sloth.model.redaction.assignments import mentions_secret_object
+from sloth.model.redaction.credential_files import is_credential_file
 from sloth.model.redaction.documents import (
     find_secrets,
     hide_secrets,
@@ -9,8 +10,9 @@ from sloth.model.redaction.documents import (
     redact_field,
     register_secrets_for_masking,
 )
-from sloth.model.redaction.files import is_credential_file
-from sloth.model.redaction.forms import (
+from sloth.model.redaction.masks import SHOWN_TO_USER, WITHHELD, contains_mask, find_masks, may_have_mask
+from sloth.model.redaction.secret_names import is_derived_name, is_secret_field, is_secret_name
+from sloth.model.redaction.secret_patterns import (
     decode_base64,
     detect_credential_kind,
     find_private_keys,
@@ -18,9 +20,7 @@ from sloth.model.redaction.forms import (
     looks_random,
     may_be_token,
 )
-from sloth.model.redaction.masks import SHOWN_TO_USER, WITHHELD, contains_mask, find_masks, may_have_mask
-from sloth.model.redaction.names import is_derived_name, is_secret_field, is_secret_name
-from sloth.model.redaction.stored import NO_RELEASES, SecretValues
+from sloth.model.redaction.secret_values import NO_RELEASES, SecretValues
 from sloth.model.redaction.texts import is_secret_value, redact
 
 __all__ = [

@@ -8,14 +8,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from sloth.model.redaction.forms import Span, is_placeholder, is_prose, looks_random
-from sloth.model.redaction.names import (
+from sloth.model.redaction.secret_names import (
     ends_with_secret_word,
     is_password_name,
     is_secret_name,
     is_secret_reference_name,
     suggests_secret,
 )
+from sloth.model.redaction.secret_patterns import Span, is_placeholder, is_prose, looks_random
 from sloth.model.secret import MASK
 
 _NAME = re.compile(r"(?<![\w.-])[\w.-]{2,200}+(?![\w.-])")

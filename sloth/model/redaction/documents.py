@@ -9,8 +9,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-from sloth.model.redaction.forms import Span, is_ordinary_word, is_placeholder, looks_random
-from sloth.model.redaction.names import is_secret_name, is_secret_reference_name, suggests_secret
+from sloth.model.redaction.secret_names import is_secret_name, is_secret_reference_name, suggests_secret
+from sloth.model.redaction.secret_patterns import Span, is_ordinary_word, is_placeholder, looks_random
 from sloth.model.redaction.texts import find_secret_spans, redact
 from sloth.model.secret import MASK, find_known, learn, mask, mask_spans
 

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from sloth.model.redaction.forms import decode_base64
-from sloth.model.redaction.names import is_secret_name
+from sloth.model.redaction.secret_names import is_secret_name
+from sloth.model.redaction.secret_patterns import decode_base64
 from sloth.model.secret import MASK
 
 WITHHELD = "(withheld)"

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 
 from sloth.model.redaction.assignments import find_assigned_secrets
-from sloth.model.redaction.forms import Span, decode_base64, find_secrets_by_pattern, is_placeholder
+from sloth.model.redaction.secret_patterns import Span, decode_base64, find_secrets_by_pattern, is_placeholder
 from sloth.model.secret import find_known, mask_spans
 
 _ESCAPE = re.compile(r"""\\(?:u00|x)([0-7][0-9a-fA-F])|\\([nrt"'/\\])""")

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from shlex import quote
 
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 
 READY = '{.object.status.conditions[?(@.type=="Ready")].status}'
 

@@ -18,10 +18,10 @@ from sloth.model.maintenance import (
 )
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Put, Step, Upload
-from sloth.node_setup.inventory import add_paths_to_inventory
-from sloth.node_setup.marks import mark_path
+from sloth.node_setup.file_templates import Texts
+from sloth.node_setup.host_inventory import add_paths_to_inventory
+from sloth.node_setup.node_markers import mark_path
 from sloth.node_setup.packages import install_packages
-from sloth.node_setup.text import Texts
 
 _SETTINGS = "/etc/sloth/maintain"
 _RELEASES = "/usr/local/lib/sloth/maintain"  # not below /var, which may forbid programs

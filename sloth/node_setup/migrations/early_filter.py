@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from sloth.model.step import Do
+from sloth.node_setup.file_templates import Texts
 from sloth.node_setup.migrations.migration import NodeMigration
-from sloth.node_setup.text import Texts
 
 _NOTES = "/run/sloth/early-filter"  # exists while the filter is attached; a reboot ends both
 _SCRIPT = "/usr/local/lib/sloth/early-filter.sh"

@@ -8,7 +8,7 @@ from __future__ import annotations
 from shlex import quote
 
 from sloth.model.step import Do
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.systemd_unit import Unit
 
 
 def update_join_address(membership: str, *, path: str, joined_mark: str, unit: Unit) -> Do:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from sloth.model.step import Do
 from sloth.node_setup.migrations.migration import NodeMigration, Restart
-from sloth.node_setup.nodes import RESOLVER
+from sloth.node_setup.node_settings import RESOLVER
 from sloth.node_setup.pod_dns import OUTDATED_MARK, RELAY_SCRIPT, RESOLVER_HEADER
 
 # If a firewall would keep new pods from reaching the relay, the running pods, which still work, must stay.

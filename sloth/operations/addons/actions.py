@@ -8,13 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from sloth import registry
-from sloth.applications.app import render_entry
-from sloth.applications.implied import with_required_addons
-from sloth.applications.isolation import read_service_references
-from sloth.applications.network_policy import is_isolation_policy, with_callers
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
-from sloth.catalogue.folder import (
+from sloth.addon_manager.definition import (
     TEMPLATES,
     UNVERSIONED,
     Addon,
@@ -24,18 +18,24 @@ from sloth.catalogue.folder import (
     read_template,
     with_template_defaults,
 )
-from sloth.catalogue.patches import apply_addon_patches
-from sloth.catalogue.reference import describe_file_origin
-from sloth.catalogue.removal import RemovalPreview
-from sloth.cluster.commands import COMPARE
-from sloth.cluster.consent import build_addon_loss_phase, confirm_data_loss
+from sloth.addon_manager.patches import apply_addon_patches
+from sloth.addon_manager.reference_docs import describe_file_origin
+from sloth.addon_manager.removal import RemovalPreview
+from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.applications.implied_settings import with_required_addons
+from sloth.applications.isolation import read_service_references
+from sloth.applications.network_policy import is_isolation_policy, with_callers
+from sloth.applications.render import render_entry
+from sloth.artifacts.mirror_layout import Variant
+from sloth.cluster.command_requirements import COMPARE
+from sloth.cluster.data_loss_consent import build_addon_loss_phase, confirm_data_loss
 from sloth.cluster.volume_loss import Loss
 from sloth.config.default_addons import with_defaults
 from sloth.config.edit import Edit
 from sloth.config.load import Loaded, load_recorded_spec
 from sloth.config.rules.managed import why_not
 from sloth.errors import SlothError, UsageError, is_lack_of_access
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.manifests.template_source import read_env_file
 from sloth.model.addon_plan import AddonLosses, AddonPlan, format_result_lines
@@ -58,7 +58,7 @@ from sloth.operations.addons.spec_edit import (
     plan_removal,
     write_spec_only,
 )
-from sloth.operations.addons.target import (
+from sloth.operations.addons.target_cluster import (
     list_changes,
     load_cluster_if_named,
     load_spec_and_record,
@@ -67,11 +67,11 @@ from sloth.operations.addons.target import (
 )
 from sloth.runtime.applied_spec import with_applied_addons
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.skipped_nodes import with_unreachable_nodes
 from sloth.runtime.spec import load_for_display, load_selected_spec, state_of
-from sloth.runtime.sync.older_spec import make_addon_scope, refuse_outdated_spec, warn_about_outdated_spec
+from sloth.runtime.state_sync.spec_edits import make_addon_scope, refuse_outdated_spec, warn_about_outdated_spec
 
 APPLY_ADDONS = Command("addons", Gate(UnfinishedWork.RESTORE), artifacts="fetched", applies_addons=True)
 DEPLOY = Command("app-deploy", Gate(UnfinishedWork.RESTORE))  # nodes pull an application's image themselves

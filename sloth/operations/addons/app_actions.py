@@ -11,13 +11,13 @@ from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import apply_spec_addons
-from sloth.operations.addons.deploy_words import refuse_bare_tag, report_deploy, split_name_and_image
+from sloth.operations.addons.deploy_arguments import refuse_bare_tag, report_deploy, split_name_and_image
 from sloth.operations.addons.image_deploy import deploy_only_image
-from sloth.operations.addons.target import load_spec_and_record, load_with_addons, with_entry
+from sloth.operations.addons.target_cluster import load_spec_and_record, load_with_addons, with_entry
+from sloth.operations.addons.version_actions import roll_back
 from sloth.runtime.artifacts import with_default_addons
-from sloth.runtime.missing_record import fetch_record
+from sloth.runtime.fetch_state import fetch_record
 from sloth.ssh.shared_logins import sharing_logins
 
 

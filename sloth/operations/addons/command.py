@@ -8,9 +8,9 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.operations.addons import command_upgrade
+from sloth.operations.addons import version_commands
 from sloth.runtime.command import subcommand
-from sloth.runtime.destructive import run_destructive
+from sloth.runtime.destructive_commands import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="An addon from `sloth addons list`.")]
@@ -60,7 +60,7 @@ def register(group: typer.Typer) -> None:
         return plan_addons(options, names or ())
 
     _register_changing_commands(group)
-    command_upgrade.register(group)
+    version_commands.register(group)
 
 
 def _register_changing_commands(group: typer.Typer) -> None:

@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from sloth.catalogue.removal import RemovalPreview
-from sloth.catalogue.rollback_target import Target
-from sloth.cluster.versions import SelectNodeVersions
+from sloth.addon_manager.removal import RemovalPreview
+from sloth.addon_manager.rollback_target import Target
+from sloth.cluster.node_versions import SelectNodeVersions
 from sloth.model.addon_plan import AddonPlan
 from sloth.model.phase import Phase
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.phase_compare import CompareAddons
 from sloth.operations.addons.phase_remove import DescribeRemoval, RemoveAddon
 from sloth.operations.addons.phase_versions import FindRollbackTarget, ListRevisions, RollBack
-from sloth.phases.addons import Addons, DomainOwners
+from sloth.phases.addons.apply import Addons, DomainOwners
 from sloth.phases.connect import Connect
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import api_phases, connect_phases
+from sloth.phases.find_machines import Survey
+from sloth.phases.hosts.unpin_images import UnpinImages
 from sloth.phases.inspect import Inspect
-from sloth.phases.looks import api_phases, connect_phases
 from sloth.phases.prepare import Prepare
-from sloth.phases.survey import Survey
-from sloth.phases.tools import Tools
-from sloth.phases.unpin_images import UnpinImages
 
 
 def compare_phases(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], None]) -> list[Phase]:

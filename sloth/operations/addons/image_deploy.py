@@ -8,29 +8,29 @@ from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
+from sloth.addon_manager.apply_set import ONLY_IMAGE, UNDONE_EDITS
+from sloth.addon_manager.data_loss_consent import Consent
+from sloth.addon_manager.definition import parse_image_version
+from sloth.addon_manager.installer import Wanted, compare_addons
+from sloth.addon_manager.object_lookup import get_object_identity
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.source import Object, Say
 from sloth.applications.application import Application
-from sloth.applications.build import Build
-from sloth.applications.going_back import with_present_secrets
-from sloth.applications.images import ImageChange, ImageChangeResult, MakeVersion
-from sloth.applications.implied import with_required_addons
-from sloth.applications.journal import lock_application
-from sloth.applications.losses import inspect_running_image
-from sloth.applications.marker import read_deployed_image
-from sloth.applications.read_ahead import prefetch_deploy_objects
+from sloth.applications.deploy_journal import lock_application
+from sloth.applications.deploy_losses import inspect_running_image
+from sloth.applications.image_deploy import ImageChange, ImageChangeResult, MakeVersion
+from sloth.applications.image_pull import Build
+from sloth.applications.implied_settings import with_required_addons
+from sloth.applications.prefetch import prefetch_deploy_objects
+from sloth.applications.revision_marker import read_deployed_image
 from sloth.applications.revisions import Revisions
-from sloth.applications.switch import Version, read_version_name
-from sloth.catalogue.apply_set import ONLY_IMAGE, UNDONE_EDITS
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import parse_image_version
-from sloth.catalogue.live import Wanted, compare_addons
-from sloth.catalogue.placement import get_object_identity
-from sloth.catalogue.source import Object, Say
-from sloth.cluster.consent import confirm_data_loss
+from sloth.applications.rollback import with_present_secrets
+from sloth.applications.version_switch import Version, read_version_name
+from sloth.cluster.data_loss_consent import confirm_data_loss
 from sloth.cluster.volume_loss import Loss
 from sloth.config.load import Loaded
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError
-from sloth.kube.snapshot import cache_reads
+from sloth.kube.response_cache import cache_reads
 from sloth.model.addon_plan import AddonLoss, AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
@@ -38,16 +38,16 @@ from sloth.model.phase import PhaseRun
 from sloth.model.record import DeployedImage
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import DEPLOY, are_addons_applied
-from sloth.operations.addons.target import with_consent, with_entry
-from sloth.phases.addons import get_digest_key
-from sloth.phases.looks import api_phases
-from sloth.phases.server import build_api_request
-from sloth.phases.unfinished import refuse_if_blocked
+from sloth.operations.addons.target_cluster import with_consent, with_entry
+from sloth.phases.addons.apply import get_digest_key
+from sloth.phases.discovery import api_phases
+from sloth.phases.find_server import build_api_request
+from sloth.phases.unfinished_operations import refuse_if_blocked
 from sloth.runtime.applied_spec import index_addons
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import refuse_conflicting_spec
-from sloth.runtime.sync.older_spec import describe_edit, find_undone_edits, make_addon_scope
+from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.spec_conflicts import refuse_conflicting_spec
+from sloth.runtime.state_sync.spec_edits import describe_edit, find_undone_edits, make_addon_scope
 
 if TYPE_CHECKING:
     from sloth.kube import Client

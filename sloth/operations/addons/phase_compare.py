@@ -6,14 +6,14 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import partial
 
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.live import compare_addons
-from sloth.catalogue.source import Fetcher
+from sloth.addon_manager.installer import compare_addons
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.source import Fetcher
 from sloth.model.addon_plan import AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, Say
-from sloth.phases.addons import get_digest_key
-from sloth.phases.server import build_api_request
+from sloth.phases.addons.apply import get_digest_key
+from sloth.phases.find_server import build_api_request
 
 
 @dataclass(frozen=True)

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
-from sloth.catalogue.removal import RemovalPreview
+from sloth.addon_manager.removal import RemovalPreview
 from sloth.config.load import load_recorded_spec
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.phases.addon_removal import preview_removal, remove_addon
-from sloth.phases.addons import get_digest_key
-from sloth.phases.callers import block_callers, find_policy_edits
-from sloth.phases.tools import Tools
+from sloth.phases.addons.apply import get_digest_key
+from sloth.phases.caller_network_policies import block_callers, find_policy_edits
+from sloth.phases.dependencies import Tools
 
 
 @dataclass(frozen=True)

@@ -7,26 +7,26 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from sloth.addon_manager.data_loss_consent import Consent
+from sloth.addon_manager.definition import parse_image_version
+from sloth.addon_manager.helm_releases import DEPLOYED, SUPERSEDED
+from sloth.addon_manager.rollback import find_rollback_losses, roll_back_addon
+from sloth.addon_manager.rollback_target import Target, find_target, list_revisions
+from sloth.addon_manager.source import Object, Say
 from sloth.applications import revisions
 from sloth.applications.application import Application, list_applications
-from sloth.applications.journal import read_journal
-from sloth.applications.marker import AT, AUTHOR, UNSTORED, read_deployed_image
-from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import parse_image_version
-from sloth.catalogue.history import find_rollback_losses, roll_back_addon
-from sloth.catalogue.releases import DEPLOYED, SUPERSEDED
-from sloth.catalogue.rollback_target import Target, find_target, list_revisions
-from sloth.catalogue.source import Object, Say
+from sloth.applications.deploy_journal import read_journal
+from sloth.applications.revision_marker import AT, AUTHOR, UNSTORED, read_deployed_image
+from sloth.kube.response_cache import cache_reads
 from sloth.kube.retry import retry_through_outages
-from sloth.kube.snapshot import cache_reads
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import DeployedImage, Record
 from sloth.model.spec import AddonSpec
-from sloth.phases.addons import get_digest_key
-from sloth.phases.callers import allow_earlier_calls
-from sloth.phases.server import build_api_request
+from sloth.phases.addons.apply import get_digest_key
+from sloth.phases.caller_network_policies import allow_earlier_calls
+from sloth.phases.find_server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.config.edit_addons import Values
-from sloth.config.reader import parse_spec_file
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import UsageError
 
 _DOT = re.compile(r"(?<!\\)\.")

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
-from sloth.catalogue.folder import CNI, catalogue, is_in_catalogue, load_addon_for_spec, with_template_defaults
+from sloth.addon_manager.definition import CNI, catalogue, is_in_catalogue, load_addon_for_spec, with_template_defaults
 from sloth.cluster.change.spec_edit import write_spec_edit
 from sloth.cluster.spec_file import write_spec_files
 from sloth.config.default_addons import with_defaults
@@ -21,7 +21,7 @@ from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.operations.addons.set_values import parse_settings, split_key
 from sloth.runtime.context import RunContext
-from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.spec import load
 from sloth.runtime.spec_search import find_spec_files, peek_spec
 

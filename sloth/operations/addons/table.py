@@ -11,7 +11,7 @@ from rich.text import Text
 from sloth.model.addon_plan import describe_test_status
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
-from sloth.model.words import make_printable, pluralize
+from sloth.model.text_formatting import make_printable, pluralize
 from sloth.terminal.console import print_table, stdout
 
 _ACTIONS = {"create": "green", "change": "yellow", "recreate": "red", "delete": "red", "run": "yellow", "adopt": "green"}

@@ -56,7 +56,7 @@ def register(group: typer.Typer) -> None:
         for doubt in wanted.list_doubts():
             options.user.warn(doubt)
         if api:
-            from sloth.operations.audit.action_api import show_api_log
+            from sloth.operations.audit.show_api_log import show_api_log
 
             return show_api_log(options, wanted)
         from sloth.operations.audit.actions import show_entries

@@ -6,8 +6,8 @@ from sloth.config.load import load_recorded_spec
 from sloth.model.autoscaling import is_autoscaler_served_on_nodes
 from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options, Outcome
-from sloth.operations.autoscaler.ledger import Ledger
-from sloth.operations.autoscaler.recorded import require_record
+from sloth.operations.autoscaler.applied_state import require_record
+from sloth.operations.autoscaler.pool_ledger import Ledger
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
 

@@ -13,7 +13,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.install_hints import suggest_extra_install
-from sloth.model import own_secrets
+from sloth.model import secret_variables
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 
@@ -49,14 +49,14 @@ def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
             "autoscaler/listen", f"`{listen}` is not HOST:PORT", hint="sloth autoscaler serve --listen 127.0.0.1:8086"
         )
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # it would log every probe of the port
-    from sloth.engine.bus import EventBus
+    from sloth.engine.event_bus import EventBus
     from sloth.engine.stop import Stop
     from sloth.model.event import Event
     from sloth.model.maintenance import get_local_node_name
-    from sloth.operations.autoscaler.environment import read_variables
-    from sloth.operations.autoscaler.on_node import NodeService, wait_for_store
+    from sloth.operations.autoscaler.env_file import read_variables
+    from sloth.operations.autoscaler.node_service import NodeService, wait_for_store
     from sloth.operations.autoscaler.server import serve_grpc
-    from sloth.operations.autoscaler.stores import Store
+    from sloth.operations.autoscaler.state_stores import Store
     from sloth.operations.autoscaler.worker import VERB, Worker
     from sloth.runtime.spec import cluster_name
 
@@ -66,7 +66,7 @@ def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
 
     if env_file:
         os.environ.update(read_variables(env_file))
-        own_secrets.hide_secret_variables()
+        secret_variables.hide_secret_variables()
         options = replace(options, state=options.state or os.environ.get("SLOTH_STATE", ""))
     name = cluster_name(options)
     stop = Stop(VERB)

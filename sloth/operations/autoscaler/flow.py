@@ -6,26 +6,26 @@ from collections.abc import Collection
 
 from sloth.model.phase import Phase
 from sloth.operations.autoscaler.phase_annotate import AnnotateKeptNodes
+from sloth.operations.autoscaler.phase_inspect import CheckSshKey, FindAllMachines, InspectMembers, MarkVanished, Only
 from sloth.operations.autoscaler.phase_join import LabelNodes, SkipOtherNodes, UpdatePeers
 from sloth.operations.autoscaler.phase_keep import KeepNode
-from sloth.operations.autoscaler.phase_look import CheckSshKey, FindAllMachines, InspectMembers, MarkVanished, Only
 from sloth.operations.autoscaler.phase_remove import Remove
-from sloth.phases.addon_packages import AddonPackages
-from sloth.phases.backup_schedule import BackupSchedule
+from sloth.phases.addons.packages import AddonPackages
+from sloth.phases.backup.schedule import BackupSchedule
+from sloth.phases.cluster_links import SetUpLinksAndClients
 from sloth.phases.connect import Connect
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import find_server_phases
 from sloth.phases.host_setup import SetUpMembers, SetUpNewHosts
+from sloth.phases.hosts.loaded_images import LoadedImages
 from sloth.phases.inspect import Inspect
-from sloth.phases.links import SetUpLinksAndClients
-from sloth.phases.loaded_images import LoadedImages
-from sloth.phases.looks import find_server_phases
-from sloth.phases.lost_pods import ListLostPods
-from sloth.phases.machines import Machines
-from sloth.phases.maintenance import AdmitRounds
-from sloth.phases.preflight import Preflight
+from sloth.phases.kubernetes.workers import Workers
+from sloth.phases.machines.create import Machines
+from sloth.phases.machines.preflight import Preflight
+from sloth.phases.maintenance.firewall import AllowOwnNode
+from sloth.phases.maintenance.install import AdmitRounds
+from sloth.phases.nodes.lost_pods import ListLostPods
 from sloth.phases.prepare import Prepare
-from sloth.phases.round_access import AllowOwnNode
-from sloth.phases.tools import Tools
-from sloth.phases.workers import Workers
 
 
 def inspect_phases(tools: Tools) -> list[Phase]:

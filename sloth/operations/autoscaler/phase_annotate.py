@@ -7,17 +7,17 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.ingress import find_address_node
-from sloth.catalogue.render import DATABASE
+from sloth.addon_manager.ingress import find_address_node
+from sloth.addon_manager.render import DATABASE
 from sloth.contracts.distribution import Distribution
 from sloth.model.autoscaling import KEEP_REASON_ANNOTATION, SCALE_DOWN_DISABLED
 from sloth.model.cluster import Cluster
-from sloth.model.copies import COPY_OF
 from sloth.model.phase import PhaseRun
-from sloth.operations.autoscaler.phase_look import list_autoscaled_nodes
-from sloth.phases.protection import list_protected_resources
-from sloth.phases.server import build_api_request, require_working_server
-from sloth.phases.volume_guard import find_volumes_only_on_nodes
+from sloth.model.replicated_volumes import COPY_OF
+from sloth.operations.autoscaler.phase_inspect import list_autoscaled_nodes
+from sloth.phases.find_server import build_api_request, require_working_server
+from sloth.phases.machines.protection import list_protected_resources
+from sloth.phases.volumes.guard import find_volumes_only_on_nodes
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -13,9 +13,9 @@ from sloth.model.facts import Untouched
 from sloth.model.node import Node
 from sloth.model.phase import PhaseRun
 from sloth.model.step import Script, Wait
-from sloth.phases.mesh import Mesh, update_and_test_peers, with_resolved_mtu
-from sloth.phases.settle import ClusterServices
-from sloth.phases.tailnet import add_to_tailnet
+from sloth.phases.kubernetes.await_ready import ClusterServices
+from sloth.phases.mesh.configure import Mesh, update_and_test_peers, with_resolved_mtu
+from sloth.phases.mesh.tailnet import add_to_tailnet
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sloth.kube.workloads.balancer_targets import build_cordon_patch
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun
-from sloth.phases.server import require_working_server
+from sloth.phases.find_server import require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -12,12 +12,12 @@ from sloth.errors import KubernetesError, MachinesError, SlothError, UsageError,
 from sloth.model.cluster import Cluster
 from sloth.model.phase import DeleteMachines, Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.operations.autoscaler.phase_look import list_autoscaled_nodes
+from sloth.operations.autoscaler.phase_inspect import list_autoscaled_nodes
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.longhorn import remove_node_from_longhorn
-from sloth.phases.protection import refuse_protected_nodes
-from sloth.phases.server import require_working_server
-from sloth.phases.volume_guard import guard_new_volumes, guard_volumes
+from sloth.phases.find_server import require_working_server
+from sloth.phases.machines.protection import refuse_protected_nodes
+from sloth.phases.volumes.guard import guard_new_volumes, guard_volumes
+from sloth.phases.volumes.longhorn import remove_node_from_longhorn
 
 
 @dataclass(frozen=True)

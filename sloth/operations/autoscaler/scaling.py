@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial, reduce
 
-from sloth.catalogue.ingress import find_address_node
+from sloth.addon_manager.ingress import find_address_node
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.run import change_nodes
-from sloth.cluster.consent import Consent
+from sloth.cluster.data_loss_consent import Consent
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
 from sloth.model.autoscaling import SERVE
 from sloth.model.cluster import Cluster
@@ -18,9 +18,9 @@ from sloth.model.node import Lease
 from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.operations.autoscaler import flow
-from sloth.operations.autoscaler.ledger import Instance, Ledger, State
-from sloth.operations.autoscaler.phase_look import FindAllMachines, list_autoscaled_nodes, list_vanished_nodes
-from sloth.phases.leave_check import mark_leaving
+from sloth.operations.autoscaler.phase_inspect import FindAllMachines, list_autoscaled_nodes, list_vanished_nodes
+from sloth.operations.autoscaler.pool_ledger import Instance, Ledger, State
+from sloth.phases.nodes.leave_check import mark_leaving
 from sloth.phases.plan import plan_node_changes, with_pool_counts
 from sloth.runtime.context import RunContext
 

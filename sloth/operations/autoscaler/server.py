@@ -10,14 +10,14 @@ from typing import Any
 
 import grpc
 
-from sloth.catalogue.autoscaler import get_ca_name, get_server_address
-from sloth.certificates.derived import derive_tls_identity
+from sloth.addon_manager.autoscaler import get_ca_name, get_server_address
+from sloth.certificates.derived_mtls import derive_tls_identity
 from sloth.errors import SlothError, UsageError
 from sloth.model.autoscaling import find_autoscaler_spec
-from sloth.operations.autoscaler.calls import Handler, build_handlers
-from sloth.operations.autoscaler.messages import METHODS, SERVICE, get_message_class
+from sloth.operations.autoscaler.grpc_handlers import Handler, build_handlers
+from sloth.operations.autoscaler.grpc_messages import METHODS, SERVICE, get_message_class
 from sloth.operations.autoscaler.worker import Worker
-from sloth.phases.addons import get_digest_key
+from sloth.phases.addons.apply import get_digest_key
 
 
 @contextmanager

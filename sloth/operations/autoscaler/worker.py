@@ -20,16 +20,16 @@ from sloth.model.cloud import Catalogue
 from sloth.model.event import Event
 from sloth.model.spec import ClusterSpec
 from sloth.operations.autoscaler import flow
-from sloth.operations.autoscaler.ledger import Ledger
-from sloth.operations.autoscaler.phase_look import FindAllMachines, list_vanished_nodes
-from sloth.operations.autoscaler.recorded import ensure_pulumi_installed, list_required_clouds
+from sloth.operations.autoscaler.applied_state import ensure_pulumi_installed, list_required_clouds
+from sloth.operations.autoscaler.phase_inspect import FindAllMachines, list_vanished_nodes
+from sloth.operations.autoscaler.pool_ledger import Ledger
 from sloth.operations.autoscaler.scaling import Scaling
-from sloth.operations.autoscaler.stores import Store
-from sloth.operations.autoscaler.waiting import AUTOSCALE, require_no_unfinished_work
-from sloth.runtime.cloud_engine import query_catalogue
+from sloth.operations.autoscaler.state_stores import Store
+from sloth.operations.autoscaler.unfinished_work import AUTOSCALE, require_no_unfinished_work
 from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.pulumi import query_catalogue
 from sloth.runtime.recorded_spec import write_recorded_spec
-from sloth.state.owner import WAIT_HINT
+from sloth.state.lock_owner import WAIT_HINT
 
 VERB = SERVE
 SURVEY, RETRY = 300.0, 10.0  # seconds between looks at the clouds; until the first retry, doubled up to SURVEY

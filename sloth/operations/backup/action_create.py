@@ -9,35 +9,35 @@ from dataclasses import asdict
 from typing import Any
 
 from sloth.backup.catalogue import mark_superseded, open_backup_location, require_mounted
+from sloth.backup.integrity import Row, check_backup_files
 from sloth.backup.inventory import Inventory, describe_vanished
 from sloth.backup.keys import append_signature, compute_fingerprint, generate_backup_keys
 from sloth.backup.lineage import read_lineages
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest, split_signature
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import get_keyring, with_inventory_location, with_merged_keys
 from sloth.backup.retention import build_retention_policy
-from sloth.backup.selection import list_required_claims
-from sloth.backup.state import Row, check_backup_files
-from sloth.backup.unread import find_unreadable_files
+from sloth.backup.state_entries import get_keyring, with_inventory_location, with_merged_keys
+from sloth.backup.unreadable_files import find_unreadable_files
+from sloth.backup.volume_selection import list_required_claims
 from sloth.config.load import Loaded
 from sloth.errors import ManyErrors, StateError
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.spec import BackupVolumesSpec
-from sloth.model.words import format_size, pluralize
-from sloth.operations.backup.fetch import download_backup, verify_created_manifest
-from sloth.operations.backup.manual.flags import VolumeFlags
+from sloth.model.text_formatting import format_size, pluralize
+from sloth.operations.backup.command_requirements import CREATE_BACKUP
 from sloth.operations.backup.manual.job import StoredBackup, list_failures, run_on_same_server, store_with_volumes
-from sloth.operations.backup.needs import CREATE_BACKUP
+from sloth.operations.backup.manual.volume_flags import VolumeFlags
+from sloth.operations.backup.metrics_reporting import log_as_one_run, send_backup_status
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
 from sloth.operations.backup.phase_lineage import publish_lineage
-from sloth.operations.backup.reporting import log_as_one_run, send_backup_status
+from sloth.operations.backup.transfer import download_backup, verify_created_manifest
+from sloth.phases.backup.schedule import BackupKeys
 from sloth.phases.backup_claims import FindVolumes
-from sloth.phases.backup_schedule import BackupKeys
-from sloth.phases.looks import find_server_phases
+from sloth.phases.discovery import find_server_phases
+from sloth.runtime.backup_export import find_export_gap
 from sloth.runtime.backup_files import build_damaged_error
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.export_gap import find_export_gap
 from sloth.runtime.spec import load_selected_spec
 
 

@@ -7,17 +7,17 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from sloth.backup.catalogue import catalogue
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import find_other_location, get_keyring
-from sloth.backup.state import StoredVolumeBackup, list_intact_volume_backups
+from sloth.backup.integrity import StoredVolumeBackup, list_intact_volume_backups
+from sloth.backup.location import BackupLocation
+from sloth.backup.state_entries import find_other_location, get_keyring
 from sloth.backup.wal.batches import forget_pruned_batches
-from sloth.backup.wal.moment import format_recovery_target
-from sloth.backup.wal.ranges import find_recoverable_ranges
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.backup.wal.recovery_ranges import find_recoverable_ranges
+from sloth.backup.wal.recovery_target import format_recovery_target
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.runtime.backup_location import open_location
-from sloth.runtime.missing_record import fetch_if_missing
+from sloth.runtime.fetch_state import fetch_if_missing
 from sloth.runtime.spec import load_selected_spec, state_of
 
 _PARALLEL_LISTINGS = 8

@@ -7,41 +7,41 @@ from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 
-from sloth.backup.agreed_keep import (
+from sloth.backup.catalogue import delete_backups, open_backup_location, read_catalogue, require_mounted
+from sloth.backup.confirmed_retention import (
     get_confirmed_policy,
     is_imported_retention,
     without_imported_retention,
     without_previous_retention,
 )
-from sloth.backup.bases import sort_for_deletion
-from sloth.backup.catalogue import delete_backups, open_backup_location, read_catalogue, require_mounted
+from sloth.backup.full_backups import sort_for_deletion
+from sloth.backup.integrity import Row, check_backup_files, list_intact_volume_backups, record_damage
 from sloth.backup.inventory import Inventory, describe_vanished
+from sloth.backup.location import BackupLocation
 from sloth.backup.newest import require_unambiguous
-from sloth.backup.pins import list_expected_files, pin_reported_digests
-from sloth.backup.place import BackupLocation
+from sloth.backup.pinned_digests import list_expected_files, pin_reported_digests
 from sloth.backup.pruning import PruningPlan, keep_backups_of_old_keys, keep_displaced_backups, plan_pruning
-from sloth.backup.record import build_missing_key_error, get_keyring, lacks_private_key
 from sloth.backup.retention import build_retention_policy
-from sloth.backup.state import Row, check_backup_files, list_intact_volume_backups, record_damage
+from sloth.backup.state_entries import build_missing_key_error, get_keyring, lacks_private_key
 from sloth.backup.wal.pruning import find_range_starts, prune_wal
 from sloth.config.load import Loaded
 from sloth.contracts.state import State
 from sloth.errors import StateError
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
+from sloth.model.text_formatting import format_short_list, pluralize
 from sloth.model.waiver import Waiver
-from sloth.model.words import format_short_list, pluralize
-from sloth.operations.backup.phase_sent import ask_for_sent
-from sloth.operations.backup.prune_reading import find_damage
+from sloth.operations.backup.phase_uploaded_backups import ask_for_sent
+from sloth.operations.backup.prune_damage_check import find_damage
+from sloth.runtime.backup_export import has_unexported_key
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import run_context
-from sloth.runtime.export_gap import has_unexported_key
 from sloth.runtime.newest_record import load_newest_record
 from sloth.runtime.spec import data_root, load_selected_spec, state_of
-from sloth.runtime.sync.older_spec import describe_edit, find_undone_edits, make_prefix_scope
-from sloth.state.import_note import read_import_note
+from sloth.runtime.state_sync.spec_edits import describe_edit, find_undone_edits, make_prefix_scope
+from sloth.state.imported_files import read_import_note
 
 IMPORTED_KEEP = "spec.backup.keep is that of an imported export, and a later spec may have kept more"
 _OLDER_SPEC = "backups that the applied spec keeps stay too, because this one is older than"

@@ -9,12 +9,14 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.backup.catalogue import check_compatible, choose_backup, search_catalogue
-from sloth.backup.disk_notes import with_pre_restore_claims, with_pre_restore_machines
+from sloth.backup.integrity import describe_larger_older_backup
 from sloth.backup.keys import generate_backup_keys
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import list_complete_backups, list_newer_backups
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import (
+from sloth.backup.node_disk_state import with_pre_restore_claims, with_pre_restore_machines
+from sloth.backup.revocations import Revocations, with_planned_revocations
+from sloth.backup.state_entries import (
     OperationResult,
     UnfinishedRestore,
     find_backup_tried_instead,
@@ -22,29 +24,23 @@ from sloth.backup.record import (
     with_completed_restore,
     with_restore_attempt,
 )
-from sloth.backup.revocations import Revocations, with_planned_revocations
-from sloth.backup.state import describe_larger_older_backup
 from sloth.backup.volumes import list_kept_volumes
-from sloth.cluster.claims.databases import finish_database_restores
-from sloth.cluster.imported import describe_unrecorded_nodes
+from sloth.cluster.imported_state import describe_unrecorded_nodes
 from sloth.cluster.volume_loss import Loss
+from sloth.cluster.volume_restore.databases import finish_database_restores
 from sloth.config.load import Loaded
 from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError
 from sloth.model.cluster import Cluster
-from sloth.model.missed import is_excluded_from_mesh
+from sloth.model.missed_changes import is_excluded_from_mesh
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase
 from sloth.model.spec import ClusterSpec
+from sloth.model.text_formatting import format_timestamp
 from sloth.model.versions import matches_requested_version
-from sloth.model.words import format_timestamp
-from sloth.operations.backup.absent_nodes import with_reachable_node
 from sloth.operations.backup.after_restore import AlignmentResult, align_with_spec, build_applied_spec
-from sloth.operations.backup.failed_restore import rolled_back_on_failure
-from sloth.operations.backup.fetch import download_backup, open_backup, read_secret_keys
+from sloth.operations.backup.command_requirements import CREATE_BACKUP, RESTORE
 from sloth.operations.backup.flow import create_phases
-from sloth.operations.backup.folder_search import FindLiveFolders
 from sloth.operations.backup.former_nodes import describe_former_nodes
-from sloth.operations.backup.live_folders import describe_data_reverts, find_live_claims
 from sloth.operations.backup.longhorn import check_longhorn
 from sloth.operations.backup.lost_cluster import (
     check_protection,
@@ -53,29 +49,33 @@ from sloth.operations.backup.lost_cluster import (
     load_spec_from_newest_state,
     verify_remaining_hosts,
 )
-from sloth.operations.backup.needs import CREATE_BACKUP, RESTORE
+from sloth.operations.backup.moved_pvcs import describe_data_reverts, find_live_claims
 from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.operations.backup.phase_etcd_version import NewerRelease
 from sloth.operations.backup.phase_lineage import recording_lineage
 from sloth.operations.backup.phase_restore import without_pending_change
+from sloth.operations.backup.pvc_directory_search import FindLiveFolders
 from sloth.operations.backup.replaced_keys import plan_revocations, repeat_rotations
 from sloth.operations.backup.restore_flow import pre_restore_phases, quorum_check_phases, restore_phases
+from sloth.operations.backup.restore_rollback import rolled_back_on_failure
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
+from sloth.operations.backup.transfer import download_backup, open_backup, read_secret_keys
+from sloth.operations.backup.unreachable_nodes import with_reachable_node
+from sloth.phases.nodes.server_move import build_lost_server_error
 from sloth.phases.plan import plan_node_changes
-from sloth.phases.server_move import build_lost_server_error
-from sloth.phases.unfinished import refuse_if_blocked
+from sloth.phases.unfinished_operations import refuse_if_blocked
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.backup_trust import Consent, require_trusted_backup
 from sloth.runtime.components import choose_restore_components
 from sloth.runtime.confirmation import confirm_data_loss
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.first_change import dry_run_until_first_change
-from sloth.runtime.kept_version import with_current_minor
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.kubeconfig_update import MERGE, KubeconfigUpdate, track_api_address, update_kubeconfigs
-from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.kubernetes_version import with_current_minor
+from sloth.runtime.latest_versions import choose_restore_version
+from sloth.runtime.partial_dry_run import dry_run_until_first_change
+from sloth.runtime.skipped_nodes import with_unreachable_nodes
 from sloth.runtime.spec import load, peek_record
-from sloth.runtime.versions import choose_restore_version
 
 _WITHOUT_UNRECORDED = (
     "the restore keeps only the nodes of this spec, and their volumes. To keep them all, first run: sloth state refresh"

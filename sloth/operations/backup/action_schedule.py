@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import json
 
+from sloth.backup.bucket_protection import enable_versioning
 from sloth.backup.catalogue import build_node_key_policy, build_upload_settings, mark_location_if_mounted, open_backup_location
-from sloth.backup.protection import enable_versioning
-from sloth.backup.record import with_backup_location
-from sloth.backup.selection import get_scheduled_selection
-from sloth.contracts.saves import require_backups
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.backup.state_entries import with_backup_location
+from sloth.backup.volume_selection import get_scheduled_selection
+from sloth.contracts.backup_capabilities import require_backups
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.command_needs import Command, Gate, UnfinishedWork
 from sloth.model.options import Options, Outcome
 from sloth.operations.backup.flow import schedule_phases
 from sloth.operations.backup.phase_schedule import ReadTimers
 from sloth.runtime.context import run_context
-from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.skipped_nodes import with_unreachable_nodes
 from sloth.runtime.spec import load_selected_spec, state_address
-from sloth.runtime.sync.older_spec import make_prefix_scope, refuse_outdated_spec, with_applied_edits
+from sloth.runtime.state_sync.spec_edits import make_prefix_scope, refuse_outdated_spec, with_applied_edits
 
 _SCHEDULE = Command("backup", Gate(UnfinishedWork.NOTHING), on_managed=NO_BACKUP, writes_backups=True)
 

@@ -6,12 +6,12 @@ import time
 from functools import partial
 
 from sloth.backup.catalogue import find_backup
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.operations.backup.table import print_backup_details
 from sloth.runtime.backup_location import open_location
-from sloth.runtime.missing_record import fetch_if_missing
+from sloth.runtime.fetch_state import fetch_if_missing
 from sloth.runtime.spec import load_selected_spec, state_of
 
 

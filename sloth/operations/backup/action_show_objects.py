@@ -12,15 +12,15 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube.resource import match
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.redaction import redact_document
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
+from sloth.operations.backup.command_requirements import READ_BACKUP
 from sloth.operations.backup.namespace.manifests import without_identity
-from sloth.operations.backup.needs import READ_BACKUP
 from sloth.operations.backup.snapshot.objects import Key, Snapshot
 from sloth.operations.backup.snapshot.reader import open_reader
-from sloth.operations.backup.snapshot.table import print_yaml
+from sloth.operations.backup.snapshot.yaml_output import print_yaml
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.backup_trust import require_trusted_backup
 from sloth.runtime.context import run_context

@@ -13,7 +13,7 @@ from sloth.operations.backup.phase_addons import describe_differences
 from sloth.operations.backup.restore_flow import post_restore_phases, restored_addon_phases
 from sloth.runtime.applied_spec import with_addons_of
 from sloth.runtime.context import RunContext
-from sloth.runtime.sync.key_storage import store_backup_keys
+from sloth.runtime.state_sync.backup_keys import store_backup_keys
 
 
 @dataclass(frozen=True)

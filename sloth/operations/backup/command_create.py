@@ -45,7 +45,7 @@ def register(group: typer.Typer) -> None:
     ) -> Outcome:
         """Create an encrypted backup of etcd, the cluster's keys and the PVCs."""
         from sloth.operations.backup.action_create import create_backup
-        from sloth.operations.backup.manual.flags import VolumeFlags
+        from sloth.operations.backup.manual.volume_flags import VolumeFlags
 
         if no_volumes and (volumes or claim or exclude_claim):
             summary = "--no-volumes cannot be combined with --volumes, --claim or --exclude-claim"

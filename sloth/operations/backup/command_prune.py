@@ -9,7 +9,7 @@ import typer
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
-from sloth.runtime.destructive import accept_losses
+from sloth.runtime.destructive_commands import accept_losses
 from sloth.runtime.flags import AllowDataLoss, Yes, dry_run_flag
 
 Forget = Annotated[

@@ -7,9 +7,9 @@ from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
 from sloth.operations.backup.phase_etcd_version import CheckSnapshotVersion
 from sloth.operations.backup.phase_schedule import ReadTimers
 from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
-from sloth.phases.backup_schedule import BackupKeys, BackupSchedule, MakeKeys
-from sloth.phases.looks import find_server_phases
-from sloth.phases.tools import Tools
+from sloth.phases.backup.schedule import BackupKeys, BackupSchedule, MakeKeys
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import find_server_phases
 
 
 def create_phases(tools: Tools, make_keys: MakeKeys, made: CreatedBackup) -> list[Phase]:

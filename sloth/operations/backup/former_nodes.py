@@ -7,16 +7,16 @@ from dataclasses import dataclass, field, replace
 from operator import methodcaller
 from typing import Any
 
-from sloth.catalogue.longhorn.state import ADDON as LONGHORN
+from sloth.addon_manager.longhorn.replicas import ADDON as LONGHORN
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat, is_silence
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Node
 from sloth.model.phase import DeleteMachines, Each, PhaseRequest, PhaseRun, SurveyMachines, UpdateRecord, UseLogins
 from sloth.model.step import Ask, run_step
-from sloth.node_setup.inventory import UNINSTALL
-from sloth.phases.clean import recall_host_login, recall_machine
+from sloth.node_setup.host_inventory import UNINSTALL
+from sloth.phases.hosts.uninstall import recall_host_login, recall_machine
 from sloth.phases.logins import LoginFor
-from sloth.phases.tailnet import report_leftover_devices
+from sloth.phases.mesh.tailnet import report_leftover_devices
 
 
 def describe_former_nodes(cluster: Cluster) -> list[str]:

@@ -12,13 +12,13 @@ from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.longhorn.replicas import ADDON, describe_volume, list_objects, read_replicas
 from sloth.backup.manifest import Manifest
-from sloth.catalogue.longhorn.state import ADDON, describe_volume, list_objects, read_replicas
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.looks import connect_phases
-from sloth.phases.server import build_api_request
+from sloth.phases.discovery import connect_phases
+from sloth.phases.find_server import build_api_request
 from sloth.runtime.context import RunContext
 
 if TYPE_CHECKING:

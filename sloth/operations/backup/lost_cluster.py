@@ -4,27 +4,27 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.backup.record import get_unfinished_restore
+from sloth.backup.state_entries import get_unfinished_restore
 from sloth.cluster.refresh.comparison import Comparison, compare_state_with_cluster, run_on_witnesses
-from sloth.cluster.refresh.questions import read_peers
+from sloth.cluster.refresh.queries import read_peers
+from sloth.cluster.takeover.backup_keys import fetch_missing_keys
 from sloth.cluster.takeover.newest_state import find_newer_state
-from sloth.cluster.takeover.stored_keys import fetch_missing_keys
 from sloth.config.load import Loaded
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError, StateError, UsageError
-from sloth.health.view import UNREACHABLE_CODE
+from sloth.health.cluster_view import UNREACHABLE_CODE
 from sloth.mesh.layout import layout_of
 from sloth.model.command_needs import LOOKUP
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
 from sloth.model.step import Ask, run_step
+from sloth.model.text_formatting import format_short_list
 from sloth.model.user import AcceptingUser
-from sloth.model.words import format_short_list
 from sloth.phases.plan import plan_node_changes
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import enforce_protection
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.spec import load
+from sloth.runtime.spec_conflicts import enforce_protection
 
 
 def load_spec_from_newest_state(options: Options, loaded: Loaded, backup: str, *, yes: bool, allow_data_loss: bool) -> Loaded:

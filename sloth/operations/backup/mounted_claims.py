@@ -8,22 +8,22 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from sloth.backup.disk_notes import has_new_machine
+from sloth.backup.node_disk_state import has_new_machine
 from sloth.backup.volumes import list_directories_step, measure_size_step, parse_directory_listing
-from sloth.cluster.claims.mounting import Mounter
+from sloth.cluster.volume_restore.mounting import Mounter
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.kube.threads import sleep
 from sloth.model.cluster import Cluster
-from sloth.model.limits import stretched
 from sloth.model.phase import Each, PhaseRequest, PhaseRun
 from sloth.model.record import Record
 from sloth.model.step import run_steps
+from sloth.model.timeout_factor import stretched
 from sloth.model.volume import Volume, VolumeCopy, has_node_path
-from sloth.model.volume_view import VolumeView, find_pool_mounts
-from sloth.phases.claims.objects import Object, read_objects
-from sloth.phases.local_volumes import is_stored_on_nodes
-from sloth.phases.server import build_api_request
+from sloth.model.volume_status import VolumeView, find_pool_mounts
+from sloth.phases.find_server import build_api_request
+from sloth.phases.volumes.local_volumes import is_stored_on_nodes
+from sloth.phases.volumes.migration.objects import Object, read_objects
 
 _DRIVER_SECONDS = 120.0  # for the drivers to start
 _MOUNT_SECONDS = 60  # for one try

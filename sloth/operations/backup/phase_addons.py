@@ -7,16 +7,16 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.apply_set import PREFIX, SET_NAMESPACE
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.clouds import get_addon_provider
-from sloth.catalogue.source import Fetcher, Say
-from sloth.model.bundled import INGRESS
+from sloth.addon_manager.apply_set import PREFIX, SET_NAMESPACE
+from sloth.addon_manager.clouds import get_addon_provider
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.source import Fetcher, Say
+from sloth.model.bundled_components import INGRESS
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.addons import build_comparison_request, get_digest_key
-from sloth.phases.server import build_api_request, require_working_server
+from sloth.phases.addons.apply import build_comparison_request, get_digest_key
+from sloth.phases.find_server import build_api_request, require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -48,7 +48,7 @@ class CompareRestoredAddons:
     title: str = "Compare addons with the spec"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        from sloth.catalogue.live import compare_addons  # slow to import
+        from sloth.addon_manager.installer import compare_addons  # slow to import
 
         wanted = [each for each in chosen(cluster.spec, cluster.version) if each.has_files(cluster.delivery)]
         if not wanted:

@@ -13,8 +13,8 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Do, Script, run_step, run_steps
-from sloth.phases.backup_key import build_backup_program_steps, update_key
-from sloth.phases.server import require_working_server
+from sloth.phases.backup.key import build_backup_program_steps, update_key
+from sloth.phases.find_server import require_working_server
 
 _BACKUP_TIMEOUT = 900.0
 

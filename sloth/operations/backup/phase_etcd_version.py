@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from sloth.backup.manifest import Manifest
-from sloth.cluster.versions import find_etcd_downgrades, refuse_downgrade
+from sloth.cluster.node_versions import find_etcd_downgrades, refuse_downgrade
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, UsageError
 from sloth.etcd.versions import (
@@ -21,7 +21,7 @@ from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
 from sloth.model.versions import format_minor_version, is_minor_version, matches_requested_version, minor, sort_newest_first
 from sloth.phases.etcd_version import fetch_etcd, without_baked_artifacts
-from sloth.phases.server import require_working_server
+from sloth.phases.find_server import require_working_server
 
 
 class NewerRelease(KubernetesError):

@@ -18,17 +18,17 @@ from sloth.backup.lineage import (
     store_lineage,
     with_lineage,
 )
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import UnfinishedRestore, get_current_keys, get_installed_schedule, get_unfinished_restore
+from sloth.backup.state_entries import UnfinishedRestore, get_current_keys, get_installed_schedule, get_unfinished_restore
+from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import require_backups
 from sloth.errors import Interrupted, SlothError, StateError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Do, Retry, script_from_steps
-from sloth.phases.backup_key import publish_replaced_keys, update_backup_programs
+from sloth.phases.backup.key import publish_replaced_keys, update_backup_programs
 from sloth.runtime.context import RunContext
 
 

@@ -13,26 +13,26 @@ from functools import partial
 from shlex import quote
 from typing import Any
 
-from sloth.backup.record import UnfinishedRestore, get_unfinished_restore, with_next_revision, with_unfinished_restore
+from sloth.backup.rollback import get_rollback_point, with_rollback_point
 from sloth.backup.scripts import RESTORE, RUN
-from sloth.backup.way_back import get_rollback_point, with_rollback_point
+from sloth.backup.state_entries import UnfinishedRestore, get_unfinished_restore, with_next_revision, with_unfinished_restore
+from sloth.contracts.backup_capabilities import RollsBack, require_backups
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasKubectl, KeepsSecretKeys
-from sloth.contracts.saves import RollsBack, require_backups
-from sloth.model import missed
+from sloth.model import missed_changes
 from sloth.model.cluster import Cluster
 from sloth.model.encryption import merge_after_restore, parse
-from sloth.model.goal import PendingChange
 from sloth.model.node import Node
+from sloth.model.pending_change import PendingChange
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Retry, Script, run_step, script_from_steps
-from sloth.operations.backup.absent_nodes import with_missed_restore, with_reachable_node
 from sloth.operations.backup.phase_addons import mark_addons_rolled_back
 from sloth.operations.backup.phase_roll_back import RESTORED_MARKER, find_rollback_point, save_rollback_point
 from sloth.operations.backup.phase_verify import DecryptedBackup, build_unpack_steps
 from sloth.operations.backup.pod_cidrs import delete_nodes_with_old_cidr
-from sloth.phases.catch_up import find_untrusted_workers
+from sloth.operations.backup.unreachable_nodes import with_missed_restore, with_reachable_node
+from sloth.phases.nodes.catch_up import find_untrusted_workers
 
 _FOLDER = f"{RESTORE}/restore"
 _STALE_WATCHES = (
@@ -161,7 +161,9 @@ class RejoinWorkers:
         if stay and self._has_lower_revisions(cluster):
             yield Say(text=_STALE_WATCHES, warning=True)
         back = [node.name for node in cluster.answering_workers]
-        record = yield UpdateRecord(change=lambda record: missed.clear_missed_changes(record, back, [missed.RESTORE]))
+        record = yield UpdateRecord(
+            change=lambda record: missed_changes.clear_missed_changes(record, back, [missed_changes.RESTORE])
+        )
         return replace(cluster, record=record, changed=cluster.changed | {node.name for node in strangers})
 
     def _has_lower_revisions(self, cluster: Cluster) -> bool:
@@ -175,7 +177,7 @@ class RejoinWorkers:
         if restore is None:
             return []
         if restore.survivor:  # it trusts whom it trusted before
-            workers = [node for node in workers if missed.RESTORE in cluster.record.node(node.name).missed]
+            workers = [node for node in workers if missed_changes.RESTORE in cluster.record.node(node.name).missed]
         return (yield from find_untrusted_workers(self.distribution, cluster.node(restore.node), workers, cluster))
 
 

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.backup.scripts import RUN
-from sloth.backup.selection import get_scheduled_selection
 from sloth.backup.timer import SEND, UNIT
+from sloth.backup.volume_selection import get_scheduled_selection
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Do, Script, Step, run_steps
-from sloth.phases.silence import mark_stopped_unreachable
+from sloth.phases.unreachable import mark_stopped_unreachable
 
 # The times of a timer are printed as dates, empty or `n/a` where there is none (systemctl(1), show).
 # In UTC, because the date of uutils takes a zone such as CST for that of another country.

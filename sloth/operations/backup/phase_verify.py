@@ -7,15 +7,15 @@ from shlex import quote
 
 from sloth.backup.manifest import Manifest
 from sloth.backup.scripts import RESTORE, render_verify_script
+from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import require_backups
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.encryption import Encryption
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Do, Script, Step, Upload, run_steps
-from sloth.phases.server import require_working_server
+from sloth.phases.find_server import require_working_server
 
 
 @dataclass(frozen=True)

@@ -6,21 +6,21 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.backup.agreed_keep import get_confirmed_policy, is_imported_retention
 from sloth.backup.catalogue import open_backup_location
+from sloth.backup.confirmed_retention import get_confirmed_policy, is_imported_retention
+from sloth.backup.integrity import Row
 from sloth.backup.inventory import describe_vanished
-from sloth.backup.place import BackupLocation
+from sloth.backup.location import BackupLocation
 from sloth.backup.pruning import keep_displaced_backups
-from sloth.backup.record import find_future_dated, get_unfinished_restore, is_unchecked_import, with_inventory_location
 from sloth.backup.retention import build_retention_policy
-from sloth.backup.state import Row
+from sloth.backup.state_entries import find_future_dated, get_unfinished_restore, is_unchecked_import, with_inventory_location
 from sloth.config.load import Loaded
 from sloth.errors import KubernetesError
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.operations.backup.action_prune import IMPORTED_KEEP, carry_out, describe_pruning, open_inventory, plan_verified_pruning
-from sloth.operations.backup.phase_sent import ask_for_sent
+from sloth.operations.backup.phase_uploaded_backups import ask_for_sent
 from sloth.runtime.newest_record import load_newest_record
 from sloth.runtime.spec import state_of
 

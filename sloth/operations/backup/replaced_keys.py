@@ -20,10 +20,9 @@ from sloth.backup.cluster_keys import (
     read_archive_key_digests,
     read_trusted_ca_digests,
 )
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import BackupLocation
 from sloth.backup.project_keys import list_key_ids, replace_keys_except
-from sloth.backup.record import UnfinishedRestore, get_unfinished_restore
 from sloth.backup.revocations import (
     Revocations,
     explain_due_rotations,
@@ -33,11 +32,12 @@ from sloth.backup.revocations import (
     with_due_rotations,
     with_planned_revocations,
 )
-from sloth.backup.way_back import get_rollback_point
-from sloth.certificates.abilities import SealsTokenKeys
+from sloth.backup.rollback import get_rollback_point
+from sloth.backup.state_entries import UnfinishedRestore, get_unfinished_restore
+from sloth.certificates.distribution_capabilities import SealsTokenKeys
 from sloth.cluster.takeover.newest_state import read_state_replica_files
+from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import require_backups
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
@@ -46,15 +46,15 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, run_step
 from sloth.node_setup.state_copy import STATE_FILE
-from sloth.operations.backup.fetch import open_backup
+from sloth.operations.backup.transfer import open_backup
 from sloth.operations.certificates.actions import rotate_keys
+from sloth.phases.discovery import find_server_phases
 from sloth.phases.drain import with_kubeconfig
-from sloth.phases.looks import find_server_phases
-from sloth.phases.server import build_api_request, require_working_server
+from sloth.phases.find_server import build_api_request, require_working_server
 from sloth.runtime.context import RunContext
 from sloth.runtime.lock_retry import run_step_with_retry
 from sloth.runtime.outages import try_api_phase
-from sloth.runtime.sync.packing import unpack_replica
+from sloth.runtime.state_sync.replica_format import unpack_replica
 from sloth.state.backup_key_file import read_own_key_file
 
 if TYPE_CHECKING:

@@ -6,38 +6,38 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from sloth.backup.record import UnfinishedRestore
+from sloth.backup.state_entries import UnfinishedRestore
 from sloth.cluster.login_phases import login_phases
 from sloth.cluster.up import apply_spec_phases, join_phases
 from sloth.model.phase import Phase
-from sloth.operations.backup.absent_nodes import exclude_unreachable_nodes, require_no_newly_unreachable
 from sloth.operations.backup.phase_addons import CompareRestoredAddons, RecordRestoredAddons
 from sloth.operations.backup.phase_etcd_version import ChooseEtcdVersion
 from sloth.operations.backup.phase_lineage import MarkRestoredData
+from sloth.operations.backup.phase_quorum_check import CheckSurvivorQuorum
 from sloth.operations.backup.phase_restore import AdoptSecretKeys, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
 from sloth.operations.backup.phase_roll_back import KeepRestored
-from sloth.operations.backup.phase_single_member import CheckSurvivorQuorum
 from sloth.operations.backup.phase_verify import DecryptedBackup
 from sloth.operations.backup.replaced_keys import RevokeAgain
-from sloth.phases.addon_packages import AddonPackages
-from sloth.phases.catch_up import AdmitReturned
+from sloth.operations.backup.unreachable_nodes import exclude_unreachable_nodes, require_no_newly_unreachable
+from sloth.phases.addons.packages import AddonPackages
+from sloth.phases.cluster_links import ReadLinks
 from sloth.phases.connect import Connect
-from sloth.phases.control_plane import ControlPlane
-from sloth.phases.dns import Dns
-from sloth.phases.harden import Harden
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import inspect_phases
+from sloth.phases.find_machines import Survey
 from sloth.phases.host_setup import SetUpNewHosts
+from sloth.phases.hosts.loaded_images import LoadedImages
 from sloth.phases.inspect import Inspect
 from sloth.phases.invitations import CloseInvitations
-from sloth.phases.kept_volumes import RestoreKeptVolumes
-from sloth.phases.links import ReadLinks
-from sloth.phases.loaded_images import LoadedImages
-from sloth.phases.looks import inspect_phases
-from sloth.phases.mesh import Mesh
+from sloth.phases.kubernetes.control_plane import ControlPlane
+from sloth.phases.kubernetes.harden import Harden
+from sloth.phases.kubernetes.virtual_ip import VirtualIp
+from sloth.phases.machines.dns import Dns
+from sloth.phases.mesh.configure import Mesh
+from sloth.phases.nodes.catch_up import AdmitReturned
 from sloth.phases.pod_security import WarnRefusedWorkloads
 from sloth.phases.prepare import Prepare
-from sloth.phases.survey import Survey
-from sloth.phases.tools import Tools
-from sloth.phases.virtual_ip import VirtualIp
+from sloth.phases.volumes.kept_volumes import RestoreKeptVolumes
 
 
 def quorum_check_phases(tools: Tools, name: str, report: Callable[[str], None]) -> list[Phase]:

@@ -9,34 +9,39 @@ from functools import cached_property, partial
 from shlex import join
 from typing import Any
 
-from sloth.backup.disk_notes import has_new_machine, list_pre_restore_claims, with_stray_directories, without_pre_restore_machines
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import BackupLocation
-from sloth.backup.selection import HELD_REPLICAS
+from sloth.backup.node_disk_state import (
+    has_new_machine,
+    list_pre_restore_claims,
+    with_stray_directories,
+    without_pre_restore_machines,
+)
+from sloth.backup.volume_selection import HELD_REPLICAS
 from sloth.backup.volumes import OpenedVolumeBackup, list_directories_step, parse_directory_listing
-from sloth.cluster.claims.copies import BackupChoice, Copies, read_volume_backups_at
-from sloth.cluster.claims.mounting import mount_failure_error
-from sloth.cluster.claims.newer_rows import describe_newer_databases
-from sloth.cluster.claims.phase import RestoreClaims, describe_restore
-from sloth.cluster.claims.request import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.backup_choice import BackupChoice, Copies, read_volume_backups_at
+from sloth.cluster.volume_restore.mounting import mount_failure_error
+from sloth.cluster.volume_restore.newer_database_warnings import describe_newer_databases
+from sloth.cluster.volume_restore.phase import RestoreClaims, describe_restore
+from sloth.cluster.volume_restore.request import ClaimResult, RestoreRequest
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StepError, UsageError, flat
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, Each, Phase, PhaseRequest, PhaseRun
 from sloth.model.step import run_step
 from sloth.model.volume import Volume, VolumeCopy
-from sloth.model.volume_view import VolumeView, suggest_recovery_command
-from sloth.operations.backup.folder_search import ClaimPaths, list_claim_paths
-from sloth.operations.backup.live_folders import KeepLiveFolders, has_data_moved, may_have_data
+from sloth.model.volume_status import VolumeView, suggest_recovery_command
 from sloth.operations.backup.mounted_claims import CheckMountedClaims
-from sloth.phases.claim_pods import restart_pods
-from sloth.phases.claims.marks import RenewMarks
-from sloth.phases.kept_volumes import put_back
-from sloth.phases.looks import connect_phases
-from sloth.phases.server import list_api_servers
-from sloth.phases.volume_views import ViewVolumes
+from sloth.operations.backup.moved_pvcs import KeepLiveFolders, has_data_moved, may_have_data
+from sloth.operations.backup.pvc_directory_search import ClaimPaths, list_claim_paths
+from sloth.phases.discovery import connect_phases
+from sloth.phases.find_server import list_api_servers
+from sloth.phases.volumes.claim_pods import restart_pods
+from sloth.phases.volumes.kept_volumes import put_back
+from sloth.phases.volumes.migration.directory_marks import RenewMarks
+from sloth.phases.volumes.views import ViewVolumes
 from sloth.runtime.context import RunContext
-from sloth.runtime.volume_views import list_volume_backups
+from sloth.runtime.volume_inventory import list_volume_backups
 
 
 @dataclass(frozen=True)

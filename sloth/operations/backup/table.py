@@ -9,10 +9,10 @@ from rich.text import Text
 
 from sloth.hints import add_cluster_option, add_selection_options, complete_next_lines
 from sloth.model.options import Options
-from sloth.model.words import format_size, make_printable
+from sloth.model.text_formatting import format_size, make_printable
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.sentences import print_sentences
 from sloth.terminal.times import age, format_time
+from sloth.terminal.word_wrap import print_sentences
 
 _NO_KEY = "no key for it is here, so its files were not checked"
 _RIGHT = ("age", "size", "volumes")

@@ -9,20 +9,20 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
 
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import get_keyring
-from sloth.backup.state import StoredVolumeBackup
+from sloth.backup.integrity import StoredVolumeBackup
+from sloth.backup.location import BackupLocation
+from sloth.backup.state_entries import get_keyring
 from sloth.backup.wal.batches import Batch
-from sloth.backup.wal.moment import read_signed_chain
 from sloth.backup.wal.pruning import RECOVERY_WINDOW
+from sloth.backup.wal.recovery_target import read_signed_chain
 from sloth.backup.wal.reports import READ_REPORTS, Report, parse_reports
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.model.step import Ask, run_step
-from sloth.model.words import format_timestamp
-from sloth.phases.looks import connect_phases
-from sloth.phases.silence import run_on_reachable_nodes
+from sloth.model.text_formatting import format_timestamp
+from sloth.phases.discovery import connect_phases
+from sloth.phases.unreachable import run_on_reachable_nodes
 from sloth.runtime.context import RunContext
 from sloth.runtime.transfer_progress import show_transfer
 

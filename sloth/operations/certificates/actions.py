@@ -15,30 +15,30 @@ from sloth.errors import UsageError
 from sloth.health.certificates import certificates, list_certificate_rows
 from sloth.health.outcome import build_health_outcome
 from sloth.health.report import Report
-from sloth.managed.refusals import NO_CERTIFICATES
+from sloth.managed.unsupported_commands import NO_CERTIFICATES
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command, Gate, UnfinishedWork
-from sloth.model.missed import SSH_KEY
+from sloth.model.missed_changes import SSH_KEY
 from sloth.model.options import Options, Outcome
 from sloth.model.outage import Outages
 from sloth.model.phase import Phase
 from sloth.operations.certificates import flow as certs
-from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
-from sloth.operations.certificates.mesh_guests import describe_locked_out, list_locked_out, with_locked_out
+from sloth.operations.certificates.generate_keys import create_ca, create_cross_signed_ca
+from sloth.operations.certificates.locked_out_peers import describe_locked_out, list_locked_out, with_locked_out
 from sloth.operations.certificates.phase_outage import PredictRestarts
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import health_probe_phases
 from sloth.phases.health_probe import build_health_view
-from sloth.phases.looks import health_probe_phases
-from sloth.phases.tools import Tools
 from sloth.runtime.applied_spec import find_applied_spec
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import run_context
-from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.first_change import dry_run_until_first_change
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.outages import announce_outages, try_api_phase
-from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.partial_dry_run import dry_run_until_first_change
+from sloth.runtime.skipped_nodes import with_unreachable_nodes
 from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
-from sloth.runtime.sync.key_storage import replace_key_passphrase
+from sloth.runtime.state_sync.backup_keys import replace_key_passphrase
 from sloth.state.rekey import reencrypt_record, use_new_passphrase
 
 _CERTS = Command("certs", READING, on_managed=NO_CERTIFICATES, artifacts="cached")

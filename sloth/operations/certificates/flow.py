@@ -4,25 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from sloth.backup.place import BackupLocation
-from sloth.certificates.begun_rotations import RecordRotationProgress
+from sloth.backup.location import BackupLocation
 from sloth.certificates.renew import RenewCertificates
+from sloth.certificates.unfinished_rotations import RecordRotationProgress
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.phase import Phase
-from sloth.operations.certificates.phase_absent import DeferMeshKeys, DeferRenewal
-from sloth.operations.certificates.phase_authorities import CrossSign, MakeAuthority, RotateAuthorities
 from sloth.operations.certificates.phase_await_servers import AwaitServers
 from sloth.operations.certificates.phase_backup_key import RotateBackupKey
+from sloth.operations.certificates.phase_encryption_key import RotateDistributionKeys
+from sloth.operations.certificates.phase_join_tokens import RotateTokens
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
-from sloth.operations.certificates.phase_secrets_key import RotateDistributionKeys
-from sloth.operations.certificates.phase_token_key import RotateTokenKey
-from sloth.operations.certificates.phase_tokens import RotateTokens
-from sloth.phases.backup_schedule import BackupSchedule
-from sloth.phases.encryption import EncryptionKey, EncryptSecrets
+from sloth.operations.certificates.phase_rotate_ca import CrossSign, MakeAuthority, RotateAuthorities
+from sloth.operations.certificates.phase_service_account_key import RotateTokenKey
+from sloth.operations.certificates.phase_unreachable_nodes import DeferMeshKeys, DeferRenewal
+from sloth.phases.backup.schedule import BackupSchedule
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import inspect_phases
 from sloth.phases.inspect import Inspect
-from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.looks import inspect_phases
-from sloth.phases.tools import Tools
+from sloth.phases.kubernetes.encryption import EncryptionKey, EncryptSecrets
+from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
 
 
 def _pre_restart_phases(tools: Tools) -> list[Phase]:

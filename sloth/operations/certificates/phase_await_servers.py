@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from sloth.certificates.renew import is_server_down
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Phase, PhaseRun
-from sloth.phases.rolling.turn import pause_between_batches
+from sloth.phases.nodes.rolling.batch import pause_between_batches
 
 _PAUSES = (5, 10, 15)  # seconds
 

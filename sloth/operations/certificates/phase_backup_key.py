@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sloth.backup.place import BackupLocation
-from sloth.backup.rotation import generate_successor_keys, list_trusted_digests, with_successor_keys
+from sloth.backup.key_rotation import generate_successor_keys, list_trusted_digests, with_successor_keys
+from sloth.backup.location import BackupLocation
+from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import require_backups
 from sloth.errors import Interrupted, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, Say, UpdateRecord
-from sloth.phases.backup_key import update_keys
+from sloth.phases.backup.key import update_keys
 
 
 @dataclass(frozen=True)

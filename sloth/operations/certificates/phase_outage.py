@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from sloth.model.cluster import Cluster
 from sloth.model.outage import Outages
 from sloth.model.phase import PhaseRun
-from sloth.model.words import make_printable
-from sloth.phases.server import build_api_request
+from sloth.model.text_formatting import make_printable
+from sloth.phases.find_server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -30,9 +30,9 @@ class PredictRestarts:
 
 
 def _predict_outages(client: Client, _say: object) -> tuple[Outages, tuple[str, ...]]:
-    from sloth.analytics.authority_users import ACCOUNT_TYPE, list_workloads_without_ca, name_workload  # slow to import
-    from sloth.analytics.restarts import list_interrupted_sites, predict_restart_outages
-    from sloth.kube.losses.writers import find_restart_writers
+    from sloth.analytics.ca_consumers import ACCOUNT_TYPE, list_workloads_without_ca, name_workload  # slow to import
+    from sloth.analytics.restart_outages import list_interrupted_sites, predict_restart_outages
+    from sloth.kube.losses.concurrent_writers import find_restart_writers
     from sloth.kube.workloads.owners import WORKLOADS
 
     client.maintenance.wait_for_api(seconds=0)  # fails at once where a list would wait for etcd

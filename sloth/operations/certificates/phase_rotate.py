@@ -13,12 +13,12 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import script_from_steps
+from sloth.phases.find_server import find_working_server
 from sloth.phases.leases import MakeKey
 from sloth.phases.logins import LoginFor
-from sloth.phases.maintenance import MAINTENANCE_KEY_NAME, AdmitRounds
-from sloth.phases.mesh import Mesh
-from sloth.phases.mesh_key import new_key_step, without_mesh_stamp
-from sloth.phases.server import find_working_server
+from sloth.phases.maintenance.install import MAINTENANCE_KEY_NAME, AdmitRounds
+from sloth.phases.mesh.configure import Mesh
+from sloth.phases.mesh.key import new_key_step, without_mesh_stamp
 from sloth.phases.ssh_key import (
     add_key,
     check_logins,

@@ -9,25 +9,25 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from sloth.artifacts.store import Store
+from sloth.artifacts.blob_store import Store
 from sloth.contracts.provider import Emit
-from sloth.engine.bus import EventBus
+from sloth.engine.event_bus import EventBus
 from sloth.errors import Interrupted, KubernetesError, SlothError, UsageError
 from sloth.files.paths import cache_dir
 from sloth.kube import Client
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import is_node_ready
+from sloth.kube.workloads.object_health import is_node_ready
 from sloth.model.event import Event
 from sloth.model.options import Options, Outcome
-from sloth.model.words import pluralize
-from sloth.operations.conformance import delivery, runner
+from sloth.model.text_formatting import pluralize
+from sloth.operations.conformance import image_delivery, suite_pod
+from sloth.operations.conformance.build_recipes import require_recipe
 from sloth.operations.conformance.images import build_images
-from sloth.operations.conformance.recipes import require_recipe
 from sloth.operations.conformance.results import FILES, LOG, REPORT, Results, parse_junit_report, write_result_files
 from sloth.operations.conformance.settings import NEEDS_REGISTRY, Settings, strip_version_suffix
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.second_spec import enforce_protection
 from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.spec_conflicts import enforce_protection
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,8 +43,8 @@ class Target:
 def run_conformance(target: Target, wanted: Settings, folder: Path | None, *, yes: bool) -> Outcome:
     """Start or follow the conformance tests, and report the results. Raises SlothError. After Ctrl-C the tests continue."""
     folder = _choose_results_dir(target, folder)
-    settings = runner.find_run(target.client)
-    if settings and runner.has_pod(target.client):
+    settings = suite_pod.find_run(target.client)
+    if settings and suite_pod.has_pod(target.client):
         if (settings.focus, settings.skip) != (wanted.focus, wanted.skip) and not wanted.is_whole:
             raise UsageError("conformance/in-use", f"other tests are running in {target.name}", hint="sloth conformance --stop")
         target.options.user.notify("following the run that was started earlier")
@@ -59,13 +59,13 @@ def run_conformance(target: Target, wanted: Settings, folder: Path | None, *, ye
 
 def stop_conformance(target: Target, folder: Path | None) -> Outcome:
     """End a run, keep what it has found, and clean up. Raises SlothError."""
-    settings = runner.find_run(target.client)
+    settings = suite_pod.find_run(target.client)
     data, lines = {"cluster": target.name, "stopped": settings is not None}, []
     if settings is None:
         return Outcome("ConformanceStopped", data=data, text=f"{target.name}: no conformance tests are running")
     folder = _choose_results_dir(target, folder)
     with suppress(KubernetesError):  # without a pod that runs there is nothing to keep
-        runner.interrupt_tests(target.client)
+        suite_pod.interrupt_tests(target.client)
         _follow_progress(target)
         _fetch_results(target, settings, folder)
         lines.append(f"the results so far are in {folder}")
@@ -136,14 +136,14 @@ def _launch_tests(target: Target, settings: Settings, nodes: Sequence[Object]) -
         with _show_phase(target, "Build the tests") as emit:
             images = build_images(Store(cache_dir()), architectures[0], version, emit)
             if settings.registry:
-                delivery.push_images(images, settings)
-    runner.create_run_namespace(target.client, settings)
+                image_delivery.push_images(images, settings)
+    suite_pod.create_run_namespace(target.client, settings)
     try:
         if settings.is_loaded:
-            delivery.load_images(images, target.options)
+            image_delivery.load_images(images, target.options)
         with _show_phase(target, "Start the tests"):
             taints = sorted({taint["key"] for node in nodes for taint in node["spec"].get("taints", ())})
-            runner.start_suite_pod(target.client, settings, version, taints)
+            suite_pod.start_suite_pod(target.client, settings, version, taints)
     except BaseException:
         with suppress(SlothError):
             _clean_up_tests(target, settings)
@@ -193,10 +193,10 @@ def _await_and_report(target: Target, settings: Settings, folder: Path) -> Outco
     return replace(outcome, text="\n".join([*lines, *([] if failed else [summary])]), failure=failure, exit=failure.exit)
 
 
-def _follow_progress(target: Target) -> runner.State:
+def _follow_progress(target: Target) -> suite_pod.State:
     last = None
     with _show_phase(target, "Conformance tests") as emit:
-        for state in runner.follow_progress(target.client):
+        for state in suite_pod.follow_progress(target.client):
             if state != last and state.total:
                 detail = f"{state.ended} of {state.total}, {state.failed} failed"
                 emit(Event(kind="progress", title="tests", detail=detail, done=state.ended, total=state.total))
@@ -206,15 +206,15 @@ def _follow_progress(target: Target) -> runner.State:
 
 def _fetch_results(target: Target, settings: Settings, folder: Path) -> tuple[str, Results | None]:
     server = target.client.version()["gitVersion"]
-    log, report = (runner.read_result(target.client, name) for name in (LOG, REPORT))
+    log, report = (suite_pod.read_result(target.client, name) for name in (LOG, REPORT))
     write_result_files(folder, log, report, settings, server)
     return server, parse_junit_report(report)
 
 
 def _clean_up_tests(target: Target, settings: Settings) -> None:
     if settings.is_loaded and target.is_own:
-        delivery.remove_loaded_images(target.options)
-    runner.delete_run_namespace(target.client)
+        image_delivery.remove_loaded_images(target.options)
+    suite_pod.delete_run_namespace(target.client)
 
 
 @contextmanager

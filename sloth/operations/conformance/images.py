@@ -13,14 +13,14 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path, PurePosixPath
 
-from sloth.artifacts import oci
-from sloth.artifacts.build_from_source import debian
-from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.image import Image, cache_key, ensure_cached_layer
-from sloth.artifacts.store import Store, Stored
+from sloth.artifacts import oci_archive
+from sloth.artifacts.blob_store import Store, Stored
+from sloth.artifacts.build_from_source import debian_layer
+from sloth.artifacts.build_from_source.go_builder import GoBuilder
+from sloth.artifacts.layered_image import Image, cache_key, ensure_cached_layer
 from sloth.contracts.provider import Emit
 from sloth.model.artifact import Need
-from sloth.operations.conformance.recipes import require_recipe
+from sloth.operations.conformance.build_recipes import require_recipe
 
 _PROGRAMS = {
     "e2e.test": "k8s.io/kubernetes/test/e2e.test",
@@ -72,9 +72,9 @@ def build_images(store: Store, architecture: str, version: str, emit: Emit) -> d
     program = {artifact.name: _Entry(blob.path) for artifact, blob in built}
     layer = partial(_build_cached_layer, store)
     packages = ensure_cached_layer(
-        store, cache_key(_PACKAGES, architecture), partial(debian.write_layer, packages=_PACKAGES, arch=architecture)
+        store, cache_key(_PACKAGES, architecture), partial(debian_layer.write_layer, packages=_PACKAGES, arch=architecture)
     )
-    empty = Image(name="", architecture=architecture, settings={"Env": [oci.PATH]}, layers=(), diff_ids=())
+    empty = Image(name="", architecture=architecture, settings={"Env": [oci_archive.PATH]}, layers=(), diff_ids=())
     base = empty.extend(
         "",
         packages,

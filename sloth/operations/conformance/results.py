@@ -7,8 +7,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from sloth import __version__
-from sloth.files.durable import explain_write_errors
-from sloth.files.yaml_text import yaml_text
+from sloth.files.atomic_write import explain_write_errors
+from sloth.files.yaml_writer import yaml_text
 from sloth.operations.conformance.settings import Settings
 
 LOG, REPORT = "e2e.log", "junit_01.xml"

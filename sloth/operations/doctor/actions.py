@@ -7,12 +7,12 @@ from dataclasses import replace
 from functools import partial
 
 from sloth import registry
-from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.load import Loaded
+from sloth.config.schema_assembly import DEFAULT_PROVIDER
 from sloth.errors import SlothError
 from sloth.hints import add_selection_options
 from sloth.model.options import Options, Outcome
-from sloth.operations.doctor.look import Finding, apply_fixes, run_checks
+from sloth.operations.doctor.checks import Finding, apply_fixes, run_checks
 from sloth.runtime.confirmation import ask_yes_no
 from sloth.runtime.lock_file import lock_path
 from sloth.runtime.requirements import FIX_COMMAND

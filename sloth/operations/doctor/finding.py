@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.load import Loaded
+from sloth.config.schema_assembly import DEFAULT_PROVIDER
 from sloth.model.spec import NetworkSpec
 
 Membership = Literal["none", "next-login", "active"]

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from sloth.errors import MachinesError
-from sloth.operations.doctor import engine
+from sloth.operations.doctor import docker
 from sloth.operations.doctor.finding import Context, Finding, Work
 
 Run = Callable[[Sequence[str]], None]  # raises MachinesError
@@ -102,7 +102,7 @@ def apply_fixes(
         elif action.work:
             action.work(say)
         else:
-            engine.start_docker(data_dir)
+            docker.start_docker(data_dir)
         done.add(action.key)
         findings = _wait_for_docker(examine) if action.returns_early else examine()
     return findings

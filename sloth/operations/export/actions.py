@@ -5,19 +5,19 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.managed.refusals import NO_HOSTS
+from sloth.managed.unsupported_commands import NO_HOSTS
 from sloth.model.command_needs import READING, Command
 from sloth.model.node import Lease, Login
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.operations.export import formats
 from sloth.operations.export.formats import Cluster
-from sloth.operations.export.ssh_folder import write_ssh_files
-from sloth.phases.survey import Survey, list_stopped_or_lost_nodes
+from sloth.operations.export.ssh_files import write_ssh_files
+from sloth.phases.find_machines import Survey, list_stopped_or_lost_nodes
 from sloth.runtime.api_access import parse_kubeconfig
 from sloth.runtime.context import run_context
-from sloth.runtime.left_out import warn_about_stopped_nodes
 from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.stopped_nodes import warn_about_stopped_nodes
 
 _EXPORT = Command("export", READING, on_managed=NO_HOSTS)
 

@@ -6,11 +6,11 @@ from dataclasses import replace
 from functools import partial
 
 from sloth import registry
-from sloth.clouds.access import AUTO
+from sloth.clouds.firewall_access import AUTO
 from sloth.errors import ConfigError, UsageError
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.managed.layout import build_initial_layout, build_managed_plan, find_service_and_cloud, read_layout
-from sloth.model.identity import get_cluster_id
+from sloth.model.cluster_id import get_cluster_id
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.pulumi import plugins
@@ -31,8 +31,8 @@ def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
         )
     service, cloud = find_service_and_cloud(spec)
     plugins.version(cloud.sdk)  # says which extra is missing, before the SDK is imported
-    from sloth.operations.export.composition import composition
-    from sloth.operations.export.managed_resources import build_managed_resources
+    from sloth.operations.export.crossplane_composition import composition
+    from sloth.operations.export.crossplane_resources import build_managed_resources
 
     record = state_of(options, spec.name).load() or Record(cluster=spec.name)
     layout = read_layout(record)

@@ -10,22 +10,22 @@ from sloth.health import links
 from sloth.health.addons import judge_applications, list_applications
 from sloth.health.applications.verdict import Verdict
 from sloth.health.autoscaling import describe_pools
+from sloth.health.backup_wal import describe_database_losses
 from sloth.health.backups import describe_backups
 from sloth.health.causes import UNREACHABLE_CODES, find_causes
-from sloth.health.clients import list_clients
-from sloth.health.database_logs import describe_database_losses
+from sloth.health.cluster_view import Managed, View
 from sloth.health.etcd import find_leader_name, read_members
+from sloth.health.maintenance import describe_maintenance_runs, summarize_maintenance
 from sloth.health.mesh import list_pair_rows
+from sloth.health.mesh_clients import list_clients
 from sloth.health.nodes import read_readiness
 from sloth.health.outcome import build_health_outcome
 from sloth.health.report import Report, assess_health
-from sloth.health.rounds import describe_maintenance_runs, summarize_maintenance
 from sloth.health.updates import check_updates
-from sloth.health.view import Managed, View
 from sloth.hints import add_cluster_option, add_selection_options
 from sloth.managed.layout import parse_minor_version
 from sloth.managed.nodes import node_rows
-from sloth.managed.support import find_support
+from sloth.managed.version_support import find_support
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
 from sloth.model.finding import Finding
@@ -33,8 +33,8 @@ from sloth.model.node import Lease
 from sloth.model.options import Options, Outcome
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec
-from sloth.node_setup.updates import build_updates_query
-from sloth.operations.health.summary import summarize_causes
+from sloth.node_setup.os_updates import build_updates_query
+from sloth.operations.health.problem_summary import summarize_causes
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.health_view import find_local_ingress, probe_cluster_health
@@ -81,14 +81,14 @@ def _probe_and_assess(context: RunContext, *, with_updates: bool, with_dependenc
     """Probe the cluster and assess the answers."""
     lookups = None
     if list_applications(context.loaded.spec, context.record):
-        from sloth.operations.health import site_records  # loads the Kubernetes client
+        from sloth.operations.health import site_dns
 
-        lookups = site_records.start_lookups(context.loaded.spec, context.record)
+        lookups = site_dns.start_lookups(context.loaded.spec, context.record)
     view, cluster = probe_cluster_health(context, more=build_updates_query(_APT_SECONDS) if with_updates else "")
     own = _describe_managed(view.managed, cluster) if view.managed else _describe_nodes(context, view, cluster)
     found = assess_health(view)
     if lookups:
-        found = replace(found, findings=[*found.findings, *site_records.check_dns_records(view, cluster, lookups)])
+        found = replace(found, findings=[*found.findings, *site_dns.check_dns_records(view, cluster, lookups)])
     away = {finding.subject: finding.hint for finding in found.findings if finding.code in UNREACHABLE_CODES}
     if with_updates and not view.managed:
         own["updates"] = [_complete_hint(finding, context, away).as_dict() for finding in check_updates(view)]
@@ -113,7 +113,7 @@ def _probe_and_assess(context: RunContext, *, with_updates: bool, with_dependenc
         data["images"] = images
     if verdicts := judge_applications(view):
         data["applications"] = [_describe_verdict(verdict, context) for verdict in verdicts]
-    if with_dependencies and lookups and (lines := site_records.describe_dependencies(context, view, cluster, lookups)):
+    if with_dependencies and lookups and (lines := site_dns.describe_dependencies(context, view, cluster, lookups)):
         data["dependencies"] = lines
     if pools := describe_pools(view):
         data["autoscaling"] = pools

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import asdict, replace
 from typing import Any
 
-from sloth.cluster import managed
-from sloth.cluster.commands import COMPARE
+from sloth.cluster import managed_up
+from sloth.cluster.command_requirements import COMPARE
 from sloth.errors import KubernetesError, ManyErrors
 from sloth.hints import add_selection_options
 from sloth.model.cloud_drift import NOT_COMPARED
@@ -18,7 +18,7 @@ from sloth.model.severity import Severity, find_worst_severity
 from sloth.operations.health.drift_flow import drift_phases
 from sloth.operations.health.manifest_drift import find_manifest_drift
 from sloth.operations.health.phase_addon_drift import list_addon_drift
-from sloth.operations.health.phase_name_drift import DnsDrift
+from sloth.operations.health.phase_dns_drift import DnsDrift
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import load_selected_spec
 
@@ -66,7 +66,7 @@ def _find_managed_drift(context: RunContext) -> list[Drifted]:
     """Find the drift of a managed cluster with a dry run of `up`."""
     assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
     cluster = replace(context.cluster(), lose_volumes=True, confirm=lambda _: None)
-    after = context.run(managed.list_managed_up_phases(context, (), lambda nodes, addons: None), cluster)
+    after = context.run(managed_up.list_managed_up_phases(context, (), lambda nodes, addons: None), cluster)
     found = list_machine_drift(context.rehearsal.machines)
     for plan in after.addon_plans.values():
         if plan.predicted:

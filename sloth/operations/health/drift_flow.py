@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from sloth.model.phase import Phase
 from sloth.operations.health.phase_addon_drift import AddonDrift
+from sloth.operations.health.phase_dns_drift import DnsDrift
 from sloth.operations.health.phase_drift import (
     HostDrift,
     HostSetupDrift,
@@ -16,13 +17,12 @@ from sloth.operations.health.phase_drift import (
     Reporter,
     VirtualIpDrift,
 )
-from sloth.operations.health.phase_name_drift import DnsDrift
 from sloth.phases.connect import Connect
+from sloth.phases.dependencies import Tools
 from sloth.phases.inspect import Inspect
 from sloth.phases.leases import Leases
-from sloth.phases.machines import Machines
-from sloth.phases.preflight import Preflight
-from sloth.phases.tools import Tools
+from sloth.phases.machines.create import Machines
+from sloth.phases.machines.preflight import Preflight
 
 
 def drift_phases(tools: Tools, report: Reporter) -> list[Phase]:

@@ -6,7 +6,7 @@ from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.drift import Drifted
 from sloth.model.options import Options
 from sloth.runtime.git_files import open_commit_files
-from sloth.runtime.git_objects import compare_commit_with_cluster, format_object_name, list_changes, open_admin_client
+from sloth.runtime.git_manifest_diff import compare_commit_with_cluster, format_object_name, list_changes, open_admin_client
 from sloth.runtime.git_source import fetch_git_source
 
 

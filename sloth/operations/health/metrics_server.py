@@ -14,14 +14,14 @@ from typing import Any
 from prometheus_client import CollectorRegistry, Metric, generate_latest, start_http_server
 from prometheus_client.registry import Collector
 
-from sloth.engine import journal
+from sloth.engine import operation_log
 from sloth.engine.fan_out import fan_out
 from sloth.engine.stop import Stop
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
 from sloth.files.paths import cluster_dir
 from sloth.health.metrics import HELP, PROBE, Sample, list_samples
-from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
+from sloth.model.timeout_factor import stretched
 from sloth.operations.health.probe import read_health_view
 from sloth.runtime.spec import data_root, load_selected_spec, state_of
 
@@ -73,7 +73,7 @@ def list_run_samples(path: Path) -> Iterator[Sample]:
     """Yield samples for the last run of each subcommand in the operation log, which has the runs that may change something."""
     runs: dict[str, dict[str, Any]] = {}
     with suppress(OSError):
-        for entry in journal.read_operation_log(path):
+        for entry in operation_log.read_operation_log(path):
             if entry.get("kind") in ("run", "end") and isinstance(entry.get("at"), float | int):
                 # A command may run several lists of phases under one name.
                 run = runs.setdefault(str(entry.get("run")), {"verb": str(entry.get("verb", "")), "began": entry["at"]})

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sloth.health import gauges
+from sloth.health.cluster_view import View
 from sloth.health.probe import Probe, build_probe_result
-from sloth.health.view import View
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options
-from sloth.phases.latency import get_node_location
+from sloth.phases.mesh.latency import get_node_location
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import run_context
 from sloth.runtime.health_view import probe_cluster_health

@@ -11,13 +11,13 @@ from rich.text import Text
 
 from sloth.hints import add_program_path, add_selection_options
 from sloth.model.options import Options
-from sloth.model.words import format_size
-from sloth.terminal.alike import merge_similar_findings, merge_similar_nodes
+from sloth.model.text_formatting import format_size
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.sentences import print_sentences
+from sloth.terminal.group_similar import merge_similar_findings, merge_similar_nodes
 from sloth.terminal.severity import COLOURS, list_unhealthy_findings, print_next_step, print_top_hints
 from sloth.terminal.tables import print_nodes_table
 from sloth.terminal.times import FUTURE_TIME_WARNING, age, format_time
+from sloth.terminal.word_wrap import print_sentences
 
 
 def print_findings(data: dict[str, Any], options: Options) -> None:

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth import registry
-from sloth.analytics.history import SPAN, History, NodeHistory, parse_histories
-from sloth.analytics.samples import Samples, Selection
+from sloth.analytics.usage_history import SPAN, History, NodeHistory, parse_histories
+from sloth.analytics.usage_samples import Samples, Selection
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
@@ -17,9 +17,9 @@ from sloth.model.facts import Facts
 from sloth.model.options import Options
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Result, run_step
-from sloth.node_setup.history import ask_history, ask_samples
-from sloth.node_setup.nodes import kubelet_settings
-from sloth.phases.looks import connect_phases
+from sloth.node_setup.metrics_history import ask_history, ask_samples
+from sloth.node_setup.node_settings import kubelet_settings
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load_selected_spec
 

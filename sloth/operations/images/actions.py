@@ -9,25 +9,25 @@ from functools import partial
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.managed.refusals import NO_IMAGES
+from sloth.managed.unsupported_commands import NO_IMAGES
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import INDEPENDENT, READING, Command
-from sloth.model.kept_image import KeptImage
+from sloth.model.loaded_image import KeptImage
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase, PhaseRun
-from sloth.phases.looks import connect_phases
-from sloth.phases.survey import list_stopped_or_lost_nodes
-from sloth.phases.tools import Tools
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import connect_phases
+from sloth.phases.find_machines import list_stopped_or_lost_nodes
 from sloth.runtime.confirmation import is_auto_accepted
 from sloth.runtime.context import run_context
-from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.image_archives import KeptImages
 from sloth.runtime.images.archive import full_name, open_image_archive
 from sloth.runtime.images.phases import List, Load, Remove
-from sloth.runtime.images.release import Release
-from sloth.runtime.kept_images import KeptImages
-from sloth.runtime.left_out import warn_about_stopped_nodes
-from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.images.unpin_old_tags import Release
+from sloth.runtime.skipped_nodes import with_unreachable_nodes
 from sloth.runtime.spec import data_root, load_selected_spec
+from sloth.runtime.stopped_nodes import warn_about_stopped_nodes
 
 _LOAD = Command("images-load", INDEPENDENT, on_managed=NO_IMAGES)
 _LIST = Command("images-list", READING, on_managed=NO_IMAGES)

@@ -9,7 +9,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
-from sloth.runtime.destructive import run_destructive
+from sloth.runtime.destructive_commands import run_destructive
 from sloth.runtime.flags import DryRun, Nodes, data_loss_flag
 
 Images = Annotated[list[str], typer.Argument(metavar="IMAGE...", help="Images of this machine's container engine, or archives.")]

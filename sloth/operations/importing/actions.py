@@ -10,20 +10,20 @@ from typing import Any
 
 from sloth.config.file_kind import find_file_kind
 from sloth.config.load import STDIN, load
-from sloth.config.tree import Mark, build_tree, format_path
+from sloth.config.yaml_tree import Mark, build_tree, format_path
 from sloth.errors import ConfigError
-from sloth.files.compose_file import COMPOSE_ADVICE, COMPOSE_HINT
-from sloth.files.yaml_text import format_editable_yaml
+from sloth.files.compose_advice import COMPOSE_ADVICE, COMPOSE_HINT
+from sloth.files.yaml_writer import format_editable_yaml
 from sloth.operations.importing import kubernetes
 from sloth.operations.importing.ansible.files import is_yaml_inventory, list_inventory_files, read_inventory
 from sloth.operations.importing.ansible.ini import is_ini
 from sloth.operations.importing.draft import Draft
+from sloth.operations.importing.env_variables import Variables
 from sloth.operations.importing.formats import eksctl, hetzner_k3s, k0sctl, k3s_ansible, kind, kubespray
-from sloth.operations.importing.reader import read_documents, read_text, unreadable_file_error
 from sloth.operations.importing.report import Report, build_report
 from sloth.operations.importing.setting import Setting
-from sloth.operations.importing.settle import make_draft_valid
-from sloth.operations.importing.variables import Variables
+from sloth.operations.importing.validation import make_draft_valid
+from sloth.operations.importing.yaml_reader import read_documents, read_text, unreadable_file_error
 
 NEW_CLUSTER = "`sloth up` creates a new cluster; it does not take over the running one."
 _DOCUMENTS = {"k0sctl": k0sctl, "kind": kind, "hetzner-k3s": hetzner_k3s, "eksctl": eksctl}

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from sloth.config.tree import Path, format_path
+from sloth.config.yaml_tree import Path, format_path
 from sloth.model.redaction import find_secrets, looks_random
-from sloth.model.redaction.names import suggests_secret
+from sloth.model.redaction.secret_names import suggests_secret
 from sloth.operations.importing.draft import MIN_SECRET_LENGTH, Draft, SpecLocation
 from sloth.operations.importing.setting import Setting
 

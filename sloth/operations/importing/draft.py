@@ -11,9 +11,9 @@ from copy import deepcopy
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-from sloth.config.tree import Path
+from sloth.config.yaml_tree import Path
 from sloth.model.redaction import find_secrets, is_secret_value
-from sloth.model.redaction.forms import is_ordinary_word
+from sloth.model.redaction.secret_patterns import is_ordinary_word
 from sloth.operations.importing.setting import UNKNOWN, Setting
 
 SECRET_REASON = "it may hold a secret, and secrets are never copied"  # noqa: S105

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.k3s_family.further_config import KEYS
+from sloth.k3s_family.extra_config import KEYS
 from sloth.operations.importing import kubernetes
 from sloth.operations.importing.draft import Draft, spec_location
 from sloth.operations.importing.flags import Flags, split_assignments

@@ -10,7 +10,7 @@ from ipaddress import ip_network
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.folder import is_in_catalogue, load_addon
+from sloth.addon_manager.definition import is_in_catalogue, load_addon
 from sloth.model.versions import format_minor_version, parse_version_numbers
 from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
 from sloth.operations.importing.setting import Setting

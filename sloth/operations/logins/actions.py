@@ -8,16 +8,16 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube import Client
-from sloth.kube.audit.own_changes import describe_change, log_change
-from sloth.managed.refusals import NO_LOGINS, refuse_managed
+from sloth.kube.audit.non_api_changes import describe_change, log_change
+from sloth.managed.unsupported_commands import NO_LOGINS, refuse_managed
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.operations.logins.certificate import IssuedCertificate, generate_request_name, issue_certificate
 from sloth.operations.logins.login import DEFAULT_TTL, Login, validate_login
 from sloth.operations.logins.oidc import build_oidc_user
-from sloth.operations.logins.rights import describe_permissions, list_permissions, require_tenant_member
+from sloth.operations.logins.permissions import describe_permissions, list_permissions, require_tenant_member
 from sloth.runtime.api_access import load_admin_kubeconfig
 from sloth.runtime.clusters import Fleet, Selection
 from sloth.runtime.kubeconfig_merge import load

@@ -21,8 +21,8 @@ from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.threads import sleep
 from sloth.kube.wire import Object
-from sloth.model.limits import stretched
 from sloth.model.secret import Secret
+from sloth.model.timeout_factor import stretched
 from sloth.operations.logins.login import Login
 
 SIGNER_TIMEOUT = 30.0  # seconds for the signer; it takes milliseconds

@@ -9,7 +9,7 @@ from typing import Any
 
 from sloth.model.spec import OidcSpec
 from sloth.net.requests import Rules, read_url
-from sloth.net.trust import create_private_tls_context
+from sloth.net.tls_trust import create_private_tls_context
 
 _INSTALL = "This login needs kubelogin: kubectl krew install oidc-login (https://github.com/int128/kubelogin)"
 

@@ -7,20 +7,20 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.errors import ManyErrors, SlothError
-from sloth.health.clients import check_clients, list_clients
 from sloth.health.links import check_links, list_links
 from sloth.health.mesh import check_mesh, iter_pair_rows
+from sloth.health.mesh_clients import check_clients, list_clients
 from sloth.health.report import Report
 from sloth.hints import add_selection_options
-from sloth.managed.refusals import NO_MESH
+from sloth.managed.unsupported_commands import NO_MESH
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase
 from sloth.operations.mesh import table
 from sloth.operations.mesh.phases import Checked, CheckPairs, QueryPeers
 from sloth.phases.connect import Connect
+from sloth.phases.find_machines import Survey
 from sloth.phases.health_probe import build_health_view
-from sloth.phases.survey import Survey
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load_selected_spec
 

@@ -12,16 +12,16 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 
 from sloth.errors import SlothError, UsageError
-from sloth.files.durable import replace_file
-from sloth.files.presence import exists
-from sloth.managed.refusals import NO_MESH
+from sloth.files.atomic_write import replace_file
+from sloth.files.path_exists import exists
+from sloth.managed.unsupported_commands import NO_MESH
 from sloth.mesh.clients import HEADER, REACH, client_address, entry_endpoint, entry_nodes, render_client_file
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
 from sloth.model.node import Node
 from sloth.model.options import Options, Outcome
 from sloth.model.spec import ClientSpec, MeshSpec
-from sloth.phases.survey import Survey
+from sloth.phases.find_machines import Survey
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load_selected_spec
 

@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.operations.mesh import command_guests
+from sloth.operations.mesh import command_client_export
 from sloth.runtime.command import subcommand
 
 
@@ -31,11 +31,11 @@ def register(group: typer.Typer) -> None:
         outcome = check_pairs(options, node)
         return replace(outcome, show=partial(_show_with_causes, outcome))
 
-    command_guests.register(group)
+    command_client_export.register(group)
 
 
 def _show_with_causes(outcome: Outcome, options: Options) -> None:
-    from sloth.runtime.report import report_error
+    from sloth.runtime.error_report import report_error
 
     typer.echo(outcome.text)
     if outcome.failure:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from sloth.errors import UsageError
-from sloth.model.link import KIND
+from sloth.model.linked_cluster import KIND
 from sloth.model.options import Options, Outcome
 from sloth.runtime.context import MESH_EXPORT, run_context
 from sloth.runtime.spec import load_selected_spec

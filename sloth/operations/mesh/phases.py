@@ -9,22 +9,22 @@ from typing import Any
 
 from sloth.errors import ConnectError, SlothError, UsageError
 from sloth.health.mesh import PROBE
-from sloth.mesh import guests, trusted
-from sloth.mesh.host import SCRIPT
-from sloth.mesh.probe import Report
-from sloth.mesh.survey import SURVEY
-from sloth.mesh.tailscale import host as tailscale
+from sloth.mesh import guests, trusted_networks
+from sloth.mesh.node_facts import SURVEY
+from sloth.mesh.node_steps import SCRIPT
+from sloth.mesh.pair_diagnosis import Report
+from sloth.mesh.tailscale import node_steps as tailscale
 from sloth.mesh.tailscale.state import read_peers
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
-from sloth.phases.mesh import build_mesh_view
-from sloth.phases.mesh_check import Reports, build_pair_error, list_failing_pairs, probe_peers
-from sloth.phases.silence import build_stopped_error
-from sloth.phases.survey import list_stopped_or_lost_nodes
-from sloth.phases.tailnet import is_on_tailnet
-from sloth.phases.tailnet_check import probe_tailnet_peers, raise_tailnet_problems
+from sloth.phases.find_machines import list_stopped_or_lost_nodes
+from sloth.phases.mesh.check import Reports, build_pair_error, list_failing_pairs, probe_peers
+from sloth.phases.mesh.configure import build_mesh_view
+from sloth.phases.mesh.tailnet import is_on_tailnet
+from sloth.phases.mesh.tailnet_check import probe_tailnet_peers, raise_tailnet_problems
+from sloth.phases.unreachable import build_stopped_error
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,7 @@ class QueryPeers:
 
 def _query_mesh_facts() -> Script[Facts]:
     """Query a node's mesh facts. The last line of output distinguishes a node without a mesh from an unreachable node."""
-    scripts = (SCRIPT, guests.SCRIPT, tailscale.SCRIPT, trusted.SCRIPT)
+    scripts = (SCRIPT, guests.SCRIPT, tailscale.SCRIPT, trusted_networks.SCRIPT)
     states = "".join(f"test -x {script} && {script} state\n" for script in scripts)
     result = yield from run_step(Ask(title="ping the peers", run=f"{states}{PROBE}{SURVEY}echo asked=yes\n"))
     return Facts.parse(result.out)

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.kube.plain_table import align_columns
-from sloth.model.words import format_age
+from sloth.model.text_formatting import format_age
 
 _NO_PAIRS = "there is no pair of nodes"
 # The tables show these already.

@@ -82,7 +82,7 @@ def _register_deploy(group: typer.Typer) -> None:
         from sloth.errors import UsageError
         from sloth.operations.micro.deployment import actions, export
         from sloth.operations.micro.deployment.release import Request, read_release
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
 
         if (form and not render) or sum(map(bool, (render, chart, images_only, namespace_only, dry_run))) > 1:
             summary = "use one of --render [FORM], --chart, --images-only, --namespace-only and --dry-run"
@@ -120,7 +120,7 @@ def _register_rollback(group: typer.Typer) -> None:
     ) -> Outcome:
         """Bring back the code, routes and variables that the services had before the last deploy."""
         from sloth.operations.micro.deployment.rollback import roll_back
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return roll_back(options, where, dry_run=dry_run, yes=yes or allow_data_loss, wait=wait, lose_events=allow_data_loss)
@@ -140,7 +140,7 @@ def _register_undeploy(group: typer.Typer) -> None:
     ) -> Outcome:
         """Delete what `deploy` has put on a cluster."""
         from sloth.operations.micro.deployment import actions
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
 
         return actions.undeploy(
             options,

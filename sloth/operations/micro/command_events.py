@@ -39,7 +39,7 @@ def _register_list_and_retry(group: typer.Typer) -> None:
         kubeconfig: Kubeconfig = None,
     ) -> Outcome:
         """List how many events wait for each handler, and those that failed: at SLOTH_BROKER, or on a cluster."""
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
         from sloth.operations.micro.events import Events
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
@@ -57,7 +57,7 @@ def _register_list_and_retry(group: typer.Typer) -> None:
         kubeconfig: Kubeconfig = None,
     ) -> Outcome:
         """Send failed events again, each to the handler that failed."""
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
         from sloth.operations.micro.events import Events
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
@@ -78,7 +78,7 @@ def _register_discard(group: typer.Typer) -> None:
         allow_data_loss: AllowDataLoss = False,
     ) -> Outcome:
         """Delete failed events, or the subscription of a removed handler with its waiting events."""
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
         from sloth.operations.micro.events import Events
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)

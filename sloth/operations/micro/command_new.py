@@ -26,6 +26,6 @@ def register(group: typer.Typer) -> None:
         template: Template = "default",
     ) -> Outcome:
         """Create a project of services, with a test. Overwrites nothing."""
-        from sloth.operations.micro.scaffold.new import create_project
+        from sloth.operations.micro.scaffold.new_project import create_project
 
         return create_project(name, template)

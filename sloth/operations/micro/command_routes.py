@@ -27,7 +27,7 @@ def register(group: typer.Typer) -> None:
     ) -> Outcome:
         """List who serves what, and what the gateway refuses: of this project, or of a cluster."""
         from sloth.operations.micro.deployment.routes import show_deployed_routes
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
         from sloth.operations.micro.route_list import show_project_routes
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)

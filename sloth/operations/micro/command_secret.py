@@ -33,7 +33,7 @@ def register(group: typer.Typer) -> None:
     ) -> Outcome:
         """Put the variables of a file into a Secret, and restart the services that use it."""
         from sloth.operations.micro.deployment.env_secret import store_secret
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return store_secret(options, where, name, env_file, dry_run=dry_run, may_replace=allow_data_loss)

@@ -38,8 +38,8 @@ def register(group: typer.Typer) -> None:
 
         if not (deployed or namespace or context or kubeconfig or options.cluster or options.files or options.env):
             return create_dev_token(options, roles or [], subject, ttl)
-        from sloth.operations.micro.deployment.key import create_cluster_token
-        from sloth.operations.micro.deployment.target import TargetOptions
+        from sloth.operations.micro.deployment.signing_keys import create_cluster_token
+        from sloth.operations.micro.deployment.target_cluster import TargetOptions
 
         where = TargetOptions(context=context, kubeconfig=kubeconfig, namespace=namespace)
         return create_cluster_token(options, where, roles or [], subject, ttl)

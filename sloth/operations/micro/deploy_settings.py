@@ -7,10 +7,10 @@ from typing import Annotated, Any, Literal
 
 from msgspec import Meta, Struct
 
-from sloth.applications.domain import TRAEFIK, is_wildcard, list_domains
-from sloth.catalogue.folder import APP, POSTGRES
-from sloth.config.assemble import values_schema
-from sloth.config.validator import find_schema_errors
+from sloth.addon_manager.definition import APP, POSTGRES
+from sloth.applications.ingress import TRAEFIK, is_wildcard, list_domains
+from sloth.config.schema_assembly import values_schema
+from sloth.config.schema_validator import find_schema_errors
 from sloth.micro.routes import check_prefix
 from sloth.operations.micro.project import FILE, Project, convert_table
 

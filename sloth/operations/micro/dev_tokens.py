@@ -9,7 +9,7 @@ from pathlib import Path
 from joserfc.errors import JoseError
 
 from sloth.errors import StateError
-from sloth.files.durable import create_file, explain_read_errors, explain_write_errors
+from sloth.files.atomic_write import create_file, explain_read_errors, explain_write_errors
 from sloth.files.folders import private
 from sloth.files.paths import data_dir
 from sloth.micro.gateway.settings import DEV_ISSUER, Jwt

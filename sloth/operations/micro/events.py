@@ -15,12 +15,12 @@ from sloth.kube.plain_table import align_columns
 from sloth.micro import kept_events
 from sloth.micro.kept_events import Answer, Request
 from sloth.model.options import Options, Outcome
-from sloth.model.words import make_printable, pluralize
+from sloth.model.text_formatting import make_printable, pluralize
 from sloth.operations.micro.deployment.broker_query import broker_unreachable_error, query_broker_via_pod
 from sloth.operations.micro.deployment.release import choose_namespace
-from sloth.operations.micro.deployment.target import TargetOptions, open_target
+from sloth.operations.micro.deployment.target_cluster import TargetOptions, open_target
+from sloth.operations.micro.env_variables import read_local_variables
 from sloth.operations.micro.project import load_project
-from sloth.operations.micro.variables import read_local_variables
 
 
 @dataclass(frozen=True)

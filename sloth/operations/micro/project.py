@@ -18,7 +18,7 @@ import msgspec
 import sloth
 from sloth.errors import ConfigError, UsageError
 from sloth.micro.routes import Route
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 
 FILE = "pyproject.toml"
 PACKAGE = Path(sloth.__file__).resolve().parent

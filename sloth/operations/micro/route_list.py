@@ -12,15 +12,15 @@ import msgspec
 from msgspec.structs import replace
 
 from sloth.kube.plain_table import align_columns
-from sloth.micro.gateway.claims import Claimant, Table, decide_claims
+from sloth.micro.gateway.route_claims import Claimant, Table, decide_claims
 from sloth.micro.gateway.settings import GatewaySettings, Jwt, read_settings
 from sloth.micro.gateway.tokens import create_key, public_jwks
 from sloth.micro.routes import ANY_SIZE, Refusal, Route
 from sloth.micro.security_schemes import read_guards
 from sloth.model.options import Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
+from sloth.operations.micro.env_variables import read_local_variables
 from sloth.operations.micro.project import Described, describe_project, load_project
-from sloth.operations.micro.variables import read_local_variables
 
 _MAX_NAMED = 20
 

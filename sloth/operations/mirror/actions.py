@@ -8,13 +8,13 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from sloth.addon_manager.selection import chosen, uses_helm
 from sloth.artifacts.local_program import fetch_program
-from sloth.artifacts.lock import read_lock
-from sloth.artifacts.oci import open_replacement
-from sloth.catalogue.choice import chosen, uses_helm
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.oci_archive import open_replacement
 from sloth.config.load import Loaded
 from sloth.contracts.provider import Emit
-from sloth.engine.bus import EventBus
+from sloth.engine.event_bus import EventBus
 from sloth.errors import MachinesError, UsageError
 from sloth.manifests.helm import describe_helm_artifact
 from sloth.model.architecture import AMD64, ARCHITECTURES
@@ -27,11 +27,11 @@ from sloth.operations.mirror.upgrade_etcd import list_extra_etcd_versions
 from sloth.runtime.architectures import expected_architectures
 from sloth.runtime.artifacts import fetch_artifacts, mirror_dir, with_default_addons
 from sloth.runtime.components import choose_components
-from sloth.runtime.kept_version import choose_cluster_version, untested_warnings
+from sloth.runtime.kubernetes_version import choose_cluster_version, untested_warnings
+from sloth.runtime.latest_versions import choose_version, find_newest_version
 from sloth.runtime.lock_file import lock_path
 from sloth.runtime.spec import load, make_default_spec, peek_record
 from sloth.runtime.spec_search import find_spec_files
-from sloth.runtime.versions import choose_version, find_newest_version
 from sloth.versions.data import FILE, find_data_file, version_data
 from sloth.versions.format import parse_data
 

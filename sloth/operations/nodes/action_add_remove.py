@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace as changed
 
-from sloth.cluster.change.goal import is_repeated_command
+from sloth.cluster.change.pending import is_repeated_command
 from sloth.cluster.change.request import ReplacementOrder, Request
+from sloth.cluster.change.result_text import describe_result
 from sloth.cluster.change.run import change_nodes
 from sloth.cluster.change.spec_edit import with_spec_edit
-from sloth.cluster.change.view import describe_result
-from sloth.cluster.consent import Consent
-from sloth.cluster.open_change import open_change_context
+from sloth.cluster.change_context import open_change_context
+from sloth.cluster.data_loss_consent import Consent
 from sloth.config.load import Loaded
 from sloth.errors import UsageError
-from sloth.managed.refusals import NO_REMOVAL, NO_SINGLE_NODES, refuse_managed
+from sloth.managed.unsupported_commands import NO_REMOVAL, NO_SINGLE_NODES, refuse_managed
 from sloth.model.command_needs import Gate, UnfinishedWork
-from sloth.model.goal import format_command_key
-from sloth.model.gone_node import REPLACING_DELETES
+from sloth.model.lost_node_hints import REPLACING_DELETES
 from sloth.model.options import Options, Outcome
+from sloth.model.pending_change import format_command_key
 from sloth.model.record import Record
-from sloth.phases.unfinished import refuse_if_blocked
+from sloth.phases.unfinished_operations import refuse_if_blocked
 from sloth.runtime.spec import load, state_of
 
 

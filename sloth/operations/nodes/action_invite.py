@@ -12,10 +12,10 @@ from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 
 from sloth.config.load import load_recorded_spec
 from sloth.errors import UsageError
-from sloth.files.durable import replace_file
-from sloth.files.presence import exists
-from sloth.managed.refusals import NO_INVITATION, refuse_managed
-from sloth.mesh.invitations.host import HEADER, render_invitation_script
+from sloth.files.atomic_write import replace_file
+from sloth.files.path_exists import exists
+from sloth.managed.unsupported_commands import NO_INVITATION, refuse_managed
+from sloth.mesh.invitations.invited_host import HEADER, render_invitation_script
 from sloth.mesh.invitations.login import find_invitation, list_hosts
 from sloth.model.command_needs import Command, Gate, UnfinishedWork
 from sloth.model.node import Node
@@ -24,8 +24,8 @@ from sloth.model.packet_filter import may_bypass_nftables
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.operations.nodes.phase_invite import Invite, find_endpoint
-from sloth.phases.looks import connect_phases
-from sloth.phases.machines import build_node
+from sloth.phases.discovery import connect_phases
+from sloth.phases.machines.create import build_node
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import load_selected_spec
 from sloth.ssh.keys import fingerprint

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+from sloth.managed.api_connection import ReachApi
 from sloth.managed.layout import find_service_and_cloud
 from sloth.managed.nodes import node_rows
 from sloth.managed.pools import ListMembers
-from sloth.managed.reach import ReachApi
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.phases.survey import Survey
+from sloth.phases.find_machines import Survey
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import RunContext, run_context
 

@@ -6,17 +6,17 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
-from sloth.cluster.change.cancel import cancel_removals, finish_volume_moves, list_cancellable
-from sloth.managed.refusals import NO_SINGLE_NODES
+from sloth.cluster.change.cancel_removal import cancel_removals, finish_volume_moves, list_cancellable
+from sloth.managed.unsupported_commands import NO_SINGLE_NODES
 from sloth.model.command_needs import INDEPENDENT, Command
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options, Outcome
 from sloth.model.outage import NodeStep, list_drain_steps
 from sloth.model.phase import Phase
 from sloth.operations.nodes import flow
-from sloth.phases.lost_pods import ListLostPods
-from sloth.phases.outages import FindPendingPods, PredictOutages
-from sloth.phases.tools import Tools
+from sloth.phases.dependencies import Tools
+from sloth.phases.nodes.lost_pods import ListLostPods
+from sloth.phases.nodes.outages import FindPendingPods, PredictOutages
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.outages import with_outage
 from sloth.runtime.spec import load_selected_spec

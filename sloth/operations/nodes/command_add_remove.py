@@ -10,7 +10,7 @@ import typer
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
-from sloth.runtime.destructive import run_destructive
+from sloth.runtime.destructive_commands import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 if TYPE_CHECKING:
@@ -68,7 +68,7 @@ def register(group: typer.Typer) -> None:
         remove_first: RemoveFirst = False,
     ) -> Outcome:
         """Replace these nodes: drain, delete, create again with the same names. Works for every control-plane node."""
-        from sloth.model.gone_node import REPLACING_DELETES
+        from sloth.model.lost_node_hints import REPLACING_DELETES
         from sloth.operations.nodes.action_add_remove import replace_nodes
 
         if add_first and (keep_volumes or remove_first):

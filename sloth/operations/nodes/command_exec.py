@@ -11,7 +11,7 @@ from typing import Annotated, Any, Literal, TextIO
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.runtime.command import subcommand
 from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import Nodes

@@ -10,7 +10,7 @@ import typer
 from sloth.model.options import Options, Outcome
 from sloth.operations.nodes.command_add_remove import Names
 from sloth.runtime.command import subcommand
-from sloth.runtime.destructive import run_destructive
+from sloth.runtime.destructive_commands import run_destructive
 from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import DryRun, data_loss_flag
 

@@ -6,10 +6,10 @@ from collections.abc import Collection, Sequence
 
 from sloth.model.phase import Phase
 from sloth.operations.nodes.phase_cordon import Cordon, Drain, Uncordon
-from sloth.operations.nodes.phase_members import MaintainManagedNodes
-from sloth.phases.looks import connect_phases, find_server_phases
-from sloth.phases.reboot import Reboot
-from sloth.phases.tools import Tools
+from sloth.operations.nodes.phase_cordon_managed import MaintainManagedNodes
+from sloth.phases.dependencies import Tools
+from sloth.phases.discovery import connect_phases, find_server_phases
+from sloth.phases.nodes.reboot import Reboot
 
 
 def cordon(tools: Tools, names: Sequence[str]) -> list[Phase]:

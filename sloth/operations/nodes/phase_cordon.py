@@ -14,7 +14,7 @@ from sloth.model.node import CORDONED_ANNOTATION
 from sloth.model.phase import Api, PhaseRun
 from sloth.node_setup.kubectl.api import create_node_not_found_error
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.server import list_api_servers, require_known_names, require_working_server
+from sloth.phases.find_server import list_api_servers, require_known_names, require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client

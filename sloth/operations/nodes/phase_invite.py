@@ -7,21 +7,21 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from sloth.errors import ConnectError, UsageError
-from sloth.mesh.invitations.entry import EntryInvitations, open_invitation_steps
+from sloth.mesh.invitations.entry_node import EntryInvitations, open_invitation_steps
 from sloth.mesh.invitations.login import find_invitation
 from sloth.mesh.layout import layout_of
 from sloth.mesh.links_export import external_endpoint
-from sloth.mesh.ways import host_of, is_private, is_public
+from sloth.mesh.routes import host_of, is_private, is_public
 from sloth.model.cluster import Cluster
 from sloth.model.invitation import NUMBERS, Invitation
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import script_from_steps
-from sloth.phases.clean import record_host_logins
-from sloth.phases.current_ssh_key import ensure_current_ssh_key, refuse_replaced_key
+from sloth.phases.dependencies import Tools
+from sloth.phases.hosts.uninstall import record_host_logins
 from sloth.phases.invitations import close_finished_invitations, read_entry_node_invitations, set_invitation_state
-from sloth.phases.tools import Tools
+from sloth.phases.machines.current_ssh_key import ensure_current_ssh_key, refuse_replaced_key
 
 _MAX_CANDIDATES = 3  # nodes that could take the call
 

@@ -8,19 +8,19 @@ from functools import partial
 from typing import Any
 
 from sloth import registry
-from sloth.artifacts.fetch import Http, Refused, tls_context
+from sloth.artifacts.http_download import Http, Refused, tls_context
 from sloth.config.default_addons import with_defaults
 from sloth.engine.fan_out import fan_out
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.managed import layout
-from sloth.managed.support import find_support
+from sloth.managed.version_support import find_support
 from sloth.model.options import Options, Outcome
 from sloth.operations.outdated.databases import DATABASE, list_database_pins
 from sloth.operations.outdated.pins import Pin, list_pins
 from sloth.operations.outdated.releases import fetch_releases, find_newer_versions
 from sloth.runtime.components import choose_components
-from sloth.runtime.kept_version import choose_cluster_version, pinned_version
+from sloth.runtime.kubernetes_version import choose_cluster_version, pinned_version
 from sloth.runtime.spec import load_selected_spec, make_default_spec, state_of
 from sloth.runtime.spec_search import is_cluster_selected
 

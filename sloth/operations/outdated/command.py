@@ -30,7 +30,7 @@ def register(app: typer.Typer) -> None:
 
 
 def _print_outcome(outcome: Outcome, options: Options) -> None:
-    from sloth.runtime.report import report_error
+    from sloth.runtime.error_report import report_error
 
     typer.echo("\n".join([_format_outdated_table(outcome.data["pins"]), *outcome.data.get("managed", {}).get("notes", ())]))
     for warning in outcome.warnings:

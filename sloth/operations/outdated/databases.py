@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 from sloth.applications.application import get_database_name, get_database_values, has_own_database
 from sloth.applications.postgres import CONTAINER, DEBIAN, OFFICIAL_IMAGE, choose_image
 from sloth.errors import SlothError
-from sloth.model.bookkeeping import mark_as_probes
-from sloth.model.limits import stretched
+from sloth.model.internal_requests import mark_as_probes
 from sloth.model.options import Options
 from sloth.model.spec import AddonSpec, ClusterSpec
+from sloth.model.timeout_factor import stretched
 from sloth.operations.outdated.pins import Pin
 from sloth.runtime.clusters import Fleet, Selection
 

@@ -9,15 +9,15 @@ from dataclasses import dataclass
 from importlib import metadata
 
 from sloth import registry
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import Addon, Release, catalogue
+from sloth.addon_manager.definition import Addon, Release, catalogue
+from sloth.addon_manager.selection import chosen
+from sloth.artifacts.mirror_layout import Variant
 from sloth.contracts.cloud import Cloud
 from sloth.install_hints import PACKAGE
 from sloth.model.artifact import Need
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import Components
-from sloth.pulumi import plugins, tool
+from sloth.pulumi import cli_binary, plugins
 from sloth.runtime.components import list_distribution_needs
 
 _GITHUB = re.compile(r"https://github\.com/([^/]+/[^/]+)/releases/")
@@ -58,7 +58,7 @@ def list_pins(spec: ClusterSpec, version: str, *, everything: bool, components: 
         *(pin for addon, release in addons for pin in _list_addon_pins(addon, release)),
         *(
             _build_pin("engine", need)
-            for need in ([tool.build_cli_need(), *map(plugins.build_plugin_need, sdks)] if sdks else ())
+            for need in ([cli_binary.build_cli_need(), *map(plugins.build_plugin_need, sdks)] if sdks else ())
         ),
         *_list_python_pins(),
     ]

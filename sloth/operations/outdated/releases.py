@@ -7,7 +7,7 @@ import os
 import re
 from collections.abc import Iterable
 
-from sloth.artifacts.fetch import Http
+from sloth.artifacts.http_download import Http
 from sloth.artifacts.registry_pull import list_tags
 from sloth.model.secret import Secret
 from sloth.model.versions import format_minor_version, parse_version_numbers

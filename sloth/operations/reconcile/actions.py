@@ -7,17 +7,17 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 
 from sloth.cluster.change.request import Request
+from sloth.cluster.change.result_text import describe_result
 from sloth.cluster.change.run import change_nodes
-from sloth.cluster.change.view import describe_result
-from sloth.cluster.consent import Consent
-from sloth.cluster.open_change import open_change_context
+from sloth.cluster.change_context import open_change_context
+from sloth.cluster.data_loss_consent import Consent
 from sloth.cluster.up_action import check_sites
 from sloth.config.load import Loaded
 from sloth.contracts.state import State
 from sloth.errors import Interrupted, ManyErrors, SlothError, StateError, flat
-from sloth.kube.applying.difference import diff_objects
+from sloth.kube.applying.field_diff import diff_objects
 from sloth.kube.applying.plan import Change
-from sloth.kube.audit.own_changes import describe_change, log_change
+from sloth.kube.audit.non_api_changes import describe_change, log_change
 from sloth.kube.faults import UnknownKindError
 from sloth.kube.wire import Object
 from sloth.model.command_needs import READING, Command
@@ -25,7 +25,7 @@ from sloth.model.options import Options, Outcome
 from sloth.model.plan import SERVER
 from sloth.model.record import Record
 from sloth.model.user import digest_losses
-from sloth.operations.reconcile.check import precheck_manifests
+from sloth.operations.reconcile.manifest_checks import precheck_manifests
 from sloth.operations.reconcile.preview import (
     ObjectPreview,
     PendingApproval,
@@ -36,9 +36,9 @@ from sloth.operations.reconcile.preview import (
 )
 from sloth.runtime.context import run_context
 from sloth.runtime.git_source import GitSource
-from sloth.runtime.second_spec import remember_unapplied_spec
-from sloth.runtime.silent_ending import with_errors, with_unreachable_nodes
+from sloth.runtime.skipped_nodes import with_errors, with_unreachable_nodes
 from sloth.runtime.spec import data_root
+from sloth.runtime.spec_conflicts import remember_unapplied_spec
 
 Prune = Callable[[Options, Loaded], Outcome]
 

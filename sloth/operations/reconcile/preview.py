@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from sloth.cluster.open_change import allow_own_address
+from sloth.cluster.change_context import allow_own_address
+from sloth.cluster.dry_run import DryRunResult, dry_run_up
 from sloth.cluster.plan_table import build_sections
-from sloth.cluster.rehearsal import DryRunResult, dry_run_up
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError, StateError, UsageError
 from sloth.kube import Client
-from sloth.kube.applying.consent import add_losses
+from sloth.kube.applying.data_loss_consent import add_losses
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.losses.loss import destroys_data
@@ -24,11 +24,11 @@ from sloth.model.redaction import redact_field
 from sloth.model.secret import MASK
 from sloth.model.up_plan import UpPlan
 from sloth.model.user import User
-from sloth.operations.reconcile.check import compare_commit
+from sloth.operations.reconcile.manifest_checks import compare_commit
 from sloth.runtime.git_files import GitFiles, open_commit_files, refuse_new_references
-from sloth.runtime.git_objects import format_object_name, list_changes, open_admin_client
+from sloth.runtime.git_manifest_diff import format_object_name, list_changes, open_admin_client
 from sloth.runtime.git_source import GitSource, fetch_git_source
-from sloth.runtime.kept_version import with_current_minor
+from sloth.runtime.kubernetes_version import with_current_minor
 from sloth.runtime.spec import state_of
 
 _LONGEST_VALUE = 80

@@ -10,17 +10,17 @@ from functools import partial
 from typing import Any
 
 from sloth.backup.volumes import list_kept_volumes
-from sloth.certificates.abilities import RenewsKubeletLogins
-from sloth.cluster.aftermath import LostVolumeReport, restore_lost_volumes, with_lost_volume_advice
-from sloth.cluster.change.goal import is_repeated_command
+from sloth.certificates.distribution_capabilities import RenewsKubeletLogins
+from sloth.cluster.change.confirm import describe_removals, require_consent
+from sloth.cluster.change.pending import is_repeated_command
 from sloth.cluster.change.planning import Change, plan_change
-from sloth.cluster.change.question import describe_removals, require_consent
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.result import Result
+from sloth.cluster.change.result_text import with_closing_messages
 from sloth.cluster.change.review import Review, run_guards
 from sloth.cluster.change.run import change_nodes
-from sloth.cluster.change.view import with_closing_messages
-from sloth.cluster.consent import Consent
+from sloth.cluster.data_loss_consent import Consent
+from sloth.cluster.lost_volumes import LostVolumeReport, restore_lost_volumes, with_lost_volume_advice
 from sloth.cluster.volume_loss import (
     Loss,
     find_volume_loss,
@@ -31,33 +31,38 @@ from sloth.cluster.volume_loss import (
 )
 from sloth.config.differences import format_extra_edits_warning, list_node_edits
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
-from sloth.managed.refusals import NO_RECOVERY
+from sloth.managed.unsupported_commands import NO_RECOVERY
 from sloth.model.command_needs import ALL_SECRETS, CHANGING_NODES, READING, RECOVERING, Command, Gate, UnfinishedWork
-from sloth.model.goal import format_command_key
-from sloth.model.gone_node import REPLACING_DELETES, advise_replacement
+from sloth.model.lost_node_hints import REPLACING_DELETES, advise_replacement
+from sloth.model.maintenance_state import find_unfinished_job
 from sloth.model.node_selection import is_node_ready
 from sloth.model.options import Options, Outcome
+from sloth.model.pending_change import format_command_key
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
 from sloth.model.record import Record
-from sloth.model.round_state import find_unfinished_job
 from sloth.model.spec import ClusterSpec
+from sloth.model.text_formatting import pluralize
 from sloth.model.volume import REBUILT
-from sloth.model.words import pluralize
 from sloth.operations.recover import flow as recover
-from sloth.operations.recover.copies import LostCopies
 from sloth.operations.recover.diagnosis import REPAIRS_APPLYING_RECORD, Problem
 from sloth.operations.recover.flow import diagnosis_phases
-from sloth.operations.recover.move import with_unfinished_move
-from sloth.phases.survey import Survey
-from sloth.phases.tools import Tools
-from sloth.phases.unfinished import build_unchecked_import_error, find_blocker, find_unfinished_replacement, is_unchecked_import
-from sloth.phases.volume_guard import describe_data_recovery
+from sloth.operations.recover.replicated_volumes import LostCopies
+from sloth.operations.recover.unfinished_move import with_unfinished_move
+from sloth.phases.dependencies import Tools
+from sloth.phases.find_machines import Survey
+from sloth.phases.unfinished_operations import (
+    build_unchecked_import_error,
+    find_blocker,
+    find_unfinished_replacement,
+    is_unchecked_import,
+)
+from sloth.phases.volumes.guard import describe_data_recovery
 from sloth.runtime.applications import query_api
 from sloth.runtime.applied_spec import find_applied_spec, index_addons
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.sync.older_spec import is_any_path, is_in_spec
-from sloth.runtime.sync.replaced_secrets import refuse_replaced_secrets
+from sloth.runtime.state_sync.replaced_secrets import refuse_replaced_secrets
+from sloth.runtime.state_sync.spec_edits import is_any_path, is_in_spec
 
 # A diagnosis needs no download: `_run_repairs` fetches for the repairs that prepare nodes.
 _RECOVER = Command("recover", READING, on_managed=NO_RECOVERY, artifacts="cached", secrets=ALL_SECRETS, applies_nodes=True)

@@ -11,12 +11,12 @@ from sloth.contracts.lifecycle import ResetsContainerd
 from sloth.health.containerd import REPAIR_MARKER, build_damage_query, find_damage_in_log
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
-from sloth.model.kept_image import KeptImage
-from sloth.model.missed import LOAD
+from sloth.model.loaded_image import KeptImage
+from sloth.model.missed_changes import LOAD
 from sloth.model.phase import Each, Phase, PhaseRun, Say
 from sloth.model.step import Ask, Do, run_step, script_from_steps
-from sloth.node_setup.sweep import sweep_network
-from sloth.phases.loaded_images import catch_up_images
+from sloth.node_setup.network_cleanup import sweep_network
+from sloth.phases.hosts.loaded_images import catch_up_images
 
 _ASIDE = "sloth-damaged"
 

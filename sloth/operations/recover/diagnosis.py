@@ -11,17 +11,17 @@ from dataclasses import dataclass
 from typing import Literal, get_args
 
 from sloth.health import certificates
+from sloth.health.cluster_view import ETCD_LOG, View
 from sloth.health.containerd import find_damage
-from sloth.health.damage import find_corruption_message
+from sloth.health.data_corruption import find_corruption_message
 from sloth.health.etcd import find_member, list_responding_nodes, read_members
 from sloth.health.finding import RECOVER
-from sloth.health.silence import explain_unreachable, is_login_refused
-from sloth.health.view import ETCD_LOG, View
+from sloth.health.unreachable import explain_unreachable, is_login_refused
 from sloth.model.facts import Facts
 from sloth.model.finding import Finding
-from sloth.model.gone_node import REFRESH, advise_replacement
-from sloth.model.registration import find_registering_unit, list_unregistered_nodes
+from sloth.model.lost_node_hints import REFRESH, advise_replacement
 from sloth.model.severity import Severity
+from sloth.model.unregistered_nodes import find_registering_unit, list_unregistered_nodes
 
 Kind = Literal[
     "half-replaced",

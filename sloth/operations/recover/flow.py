@@ -7,25 +7,25 @@ from dataclasses import replace
 
 from sloth.certificates.kubelets import RenewKubeletLogins
 from sloth.certificates.renew import RenewCertificates
+from sloth.cluster.node_versions import SelectNodeVersions
 from sloth.cluster.up import list_up_phases as up
-from sloth.cluster.versions import SelectNodeVersions
 from sloth.model.maintenance import get_local_node_name
 from sloth.model.phase import Phase
 from sloth.operations.recover.containerd import ResetContainerd
 from sloth.operations.recover.diagnosis import Problem
 from sloth.operations.recover.phase import Diagnose, PrepareAgain, RemoveDamagedMembers, StartServices
-from sloth.phases.addon_packages import AddonPackages
-from sloth.phases.addons import Addons
+from sloth.phases.addons.apply import Addons
+from sloth.phases.addons.packages import AddonPackages
 from sloth.phases.connect import Connect
+from sloth.phases.dependencies import Tools
+from sloth.phases.find_machines import Survey
 from sloth.phases.health_probe import HealthProbe
 from sloth.phases.inspect import Inspect
 from sloth.phases.invitations import ReadInvitationCalls
-from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.old_nodes import RetireOldNodes
-from sloth.phases.register_nodes import RegisterNodes
-from sloth.phases.settle import ClusterServices
-from sloth.phases.survey import Survey
-from sloth.phases.tools import Tools
+from sloth.phases.kubernetes.await_ready import ClusterServices
+from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
+from sloth.phases.kubernetes.register_nodes import RegisterNodes
+from sloth.phases.nodes.old_nodes import RetireOldNodes
 
 
 def diagnosis_phases(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list[Phase]:

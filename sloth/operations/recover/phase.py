@@ -7,25 +7,25 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from sloth.certificates.abilities import RenewsKubeletLogins, RenewsWorkers
+from sloth.certificates.distribution_capabilities import RenewsKubeletLogins, RenewsWorkers
+from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
-from sloth.contracts.saves import require_backups
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, SurveyMachines, Together
 from sloth.model.step import Do, Script, run_step
 from sloth.operations.recover.diagnosis import DiagnosisInput, Problem, diagnose, list_stopped_units
+from sloth.phases.completion_marker import with_stamp
 from sloth.phases.drain import drain_if_alive
 from sloth.phases.etcd_version import without_baked_artifacts
+from sloth.phases.find_machines import list_provider_names
+from sloth.phases.find_server import require_working_server
 from sloth.phases.health_probe import build_health_view
-from sloth.phases.mesh import build_mesh_view as mesh_view
-from sloth.phases.mesh import is_mesh_current, with_resolved_mtu
+from sloth.phases.kubernetes.quorum import guard_and_snapshot
+from sloth.phases.mesh.configure import build_mesh_view as mesh_view
+from sloth.phases.mesh.configure import is_mesh_current, with_resolved_mtu
 from sloth.phases.prepare import STAMP, list_managed_paths, with_inventory_steps
-from sloth.phases.quorum import guard_and_snapshot
-from sloth.phases.server import require_working_server
-from sloth.phases.stamp import with_stamp
-from sloth.phases.survey import list_provider_names
-from sloth.phases.unknown_keys import refuse_unknown_keys
+from sloth.phases.unknown_encryption_keys import refuse_unknown_keys
 
 
 @dataclass(frozen=True)

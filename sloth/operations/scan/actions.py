@@ -15,12 +15,12 @@ from sloth.model.spec import ScanSpec
 from sloth.operations.scan import isolation
 from sloth.operations.scan.osv import check_osv
 from sloth.security import exposure, pod_security, vulnerabilities
+from sloth.security.accepted_findings import apply_exceptions
 from sloth.security.components import identify_runc, list_components
-from sloth.security.exceptions import apply_exceptions
+from sloth.security.end_of_life import check_end_of_life
 from sloth.security.finding import NodeScan, NotChecked, ScanReport, Severity, abbreviate_names, severity_rank
 from sloth.security.rbac import check_rbac
 from sloth.security.source_ranges import GROUPS_SINCE, find_ignored_ranges
-from sloth.security.support import check_end_of_life
 from sloth.security.vulnerabilities import ImageVulnerability, normalize_image
 
 _FINDINGS, _INCOMPLETE = 4, 5  # as of `sloth health`

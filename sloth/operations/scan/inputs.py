@@ -6,10 +6,10 @@ from pathlib import Path
 
 import msgspec
 
-from sloth.config.formats import is_iso_date
+from sloth.config.schema_formats import is_iso_date
 from sloth.errors import UsageError
 from sloth.files import go_yaml
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.files.yaml_nodes import TooLarge, UnreadableYaml
 from sloth.model.spec import ScanException
 from sloth.security.vulnerabilities import ImageVulnerability, read_trivy_report

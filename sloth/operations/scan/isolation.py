@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from sloth.applications.app import PART_OF, build_pod_selector
+from sloth.addon_manager.render import DATABASE
 from sloth.applications.network_policy import ALLOW_WITH
-from sloth.catalogue.render import DATABASE
+from sloth.applications.render import PART_OF, build_pod_selector
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.security.finding import NotChecked, ScanFinding
 

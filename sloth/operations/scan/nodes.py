@@ -17,13 +17,13 @@ from sloth.model.node import Node
 from sloth.model.options import Options
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Result, run_step
-from sloth.phases.looks import connect_phases
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load_selected_spec
 from sloth.security.cis import evaluate_nodes
 from sloth.security.exposure import check_bypassed_firewalls, check_cloud_firewall, check_open_ports, check_trusted_networks
 from sloth.security.finding import NodeScan, NotChecked, ScanReport
-from sloth.security.probe import NodeProbeResult, build_probe_script, parse_probe_output
+from sloth.security.node_probe import NodeProbeResult, build_probe_script, parse_probe_output
 
 
 def scan_nodes(options: Options) -> NodeScan:

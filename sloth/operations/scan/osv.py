@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from sloth.files.prepared_types import prepare
+from sloth.files.msgspec_types import prepare
 from sloth.net.requests import Rules, StatusError, read_url
 from sloth.security.components import Component, to_module_version
 from sloth.security.finding import NotChecked, ScanFinding, abbreviate_names

@@ -7,34 +7,34 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from sloth.backup.record import is_unchecked_import
-from sloth.cluster.refresh.acceptance import NOT_ACCEPTED, accept_node
+from sloth.backup.state_entries import is_unchecked_import
 from sloth.cluster.refresh.comparison import Adopts, Comparison, compare_state_with_cluster
+from sloth.cluster.refresh.node_acceptance import NOT_ACCEPTED, accept_node
+from sloth.cluster.takeover.backup_keys import fetch_missing_keys
 from sloth.cluster.takeover.newest_state import find_newer_state
-from sloth.cluster.takeover.stored_keys import fetch_missing_keys
-from sloth.config.formats import extract_host_key
+from sloth.config.schema_formats import extract_host_key
 from sloth.errors import CaughtUp, Interrupted, SlothError, StateError, UsageError, raise_all
-from sloth.health.view import UNREACHABLE_REASON
+from sloth.health.cluster_view import UNREACHABLE_REASON
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import RECOVERING, Command
-from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
-from sloth.model.missed import UPGRADE, add_missed_change
+from sloth.model.created_resources import read_created_resources
+from sloth.model.lost_node_hints import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
+from sloth.model.missed_changes import UPGRADE, add_missed_change
 from sloth.model.options import Options, Outcome
-from sloth.model.originals import read_created_resources
 from sloth.model.phase import Phase, PhaseRun, UpdateRecord
-from sloth.model.words import format_short_list
-from sloth.phases.clean import record_host_logins
+from sloth.model.text_formatting import format_short_list
 from sloth.phases.connect import Connect
-from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.machines import build_machine_request
-from sloth.phases.preflight import choose_placements, with_placements
-from sloth.phases.survey import list_provider_names
+from sloth.phases.find_machines import list_provider_names
+from sloth.phases.hosts.uninstall import record_host_logins
+from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
+from sloth.phases.machines.create import build_machine_request
+from sloth.phases.machines.preflight import choose_placements, with_placements
 from sloth.runtime.components import choose_components
 from sloth.runtime.confirmation import ask_yes_no
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.restart import restart_after_catch_up
 from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.sync.own_key import has_authorized_keys
+from sloth.runtime.state_sync.user_key_marker import has_authorized_keys
 
 _REFRESH = Command("state-refresh", replace(RECOVERING, needs_control_plane=False), merges_state=True)
 

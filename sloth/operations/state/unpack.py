@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.errors import ManyErrors, SlothError
-from sloth.files.durable import create_file, explain_write_errors
-from sloth.files.presence import is_file
+from sloth.files.atomic_write import create_file, explain_write_errors
+from sloth.files.path_exists import is_file
 from sloth.model.options import Options
 from sloth.runtime.spec import DEFAULT_SPEC, load_files
 from sloth.runtime.spec_search import find_nearest_spec

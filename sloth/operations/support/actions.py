@@ -13,7 +13,7 @@ from sloth.config.load import Loaded
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import ManyErrors, SlothError
 from sloth.health.report import assess_health
-from sloth.managed.refusals import NO_NODE_LOGS
+from sloth.managed.unsupported_commands import NO_NODE_LOGS
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import Secret
@@ -21,10 +21,10 @@ from sloth.operations.support.bundle import write_bundle
 from sloth.operations.support.cluster_secrets import ReadSecrets
 from sloth.operations.support.collect import build_collection_script, list_local_files, list_node_files
 from sloth.operations.support.redact import learn_referenced_secrets, redact_spec, redact_text
+from sloth.phases.discovery import connect_phases
+from sloth.phases.find_machines import list_stopped_or_lost_nodes
 from sloth.phases.health_probe import HealthProbe, build_health_view
-from sloth.phases.looks import connect_phases
 from sloth.phases.run_command import CommandResult, RunCommand
-from sloth.phases.survey import list_stopped_or_lost_nodes
 from sloth.runtime.context import run_context
 from sloth.runtime.health_view import complete_view
 from sloth.runtime.spec import data_root, load_selected_spec

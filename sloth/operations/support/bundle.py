@@ -9,7 +9,7 @@ from shlex import quote
 from zipfile import ZIP_DEFLATED, BadZipFile, ZipFile
 
 from sloth.errors import UsageError
-from sloth.files.durable import create_file
+from sloth.files.atomic_write import create_file
 from sloth.files.folders import private
 from sloth.model.secret import Secret
 from sloth.state.crypt import Unsealable, parse_sealed, seal, unseal

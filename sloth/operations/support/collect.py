@@ -13,7 +13,7 @@ from pathlib import Path
 from shlex import quote
 
 from sloth import __version__
-from sloth.commit import find_commit
+from sloth.build_commit import find_commit
 from sloth.phases.run_command import CommandResult
 from sloth.runtime.logs import find_recent_logs
 

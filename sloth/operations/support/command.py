@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model import own_secrets
+from sloth.model import secret_variables
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
 from sloth.runtime.flags import output_path_flag
@@ -48,7 +48,7 @@ def _read_passphrase() -> Secret:
     """Read the passphrase from the environment, or else prompt for it. Raises UsageError without a terminal."""
     from sloth.model.secret import Secret
 
-    if found := own_secrets.get_environment_with_secrets().get(SUPPORT_PHRASE_VARIABLE):
+    if found := secret_variables.get_environment_with_secrets().get(SUPPORT_PHRASE_VARIABLE):
         return Secret(found)
     if not sys.stdin.isatty():
         raise UsageError(

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from sloth.catalogue.folder import load_addon_for_spec
+from sloth.addon_manager.definition import load_addon_for_spec
 from sloth.config.load import Loaded
 from sloth.config.show import render_effective_spec
 from sloth.contracts.secret_ref import resolve

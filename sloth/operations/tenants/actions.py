@@ -8,21 +8,21 @@ from pathlib import Path
 from typing import Any
 
 from sloth import tracing
-from sloth.applications.owners import POLICY, apply_ownership_policy
+from sloth.applications.domain_ownership import POLICY, apply_ownership_policy
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.losses import find_losses
 from sloth.model.options import Options, Outcome
 from sloth.model.user import UNLISTED
-from sloth.operations.tenants import live, storage, table
-from sloth.operations.tenants.confinement import check_domains, list_isolation_gaps
+from sloth.operations.tenants import cluster_tenants, storage_templates, table
 from sloth.operations.tenants.edit import edit_tenant, read_settings
-from sloth.operations.tenants.level import with_pod_security_level
+from sloth.operations.tenants.isolation_checks import check_domains, list_isolation_gaps
+from sloth.operations.tenants.pod_security_level import with_pod_security_level
 from sloth.operations.tenants.spec import load_tenant
 from sloth.runtime import api_access
 from sloth.runtime.audit import WriteLog
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.destructive_commands import end_dry_run
 
 
 @contextmanager
@@ -48,11 +48,11 @@ def create_tenant(
         if file is None:
             named = [key for key, value in flags.items() if value is not None]
             wanted = edit_tenant(wanted, named, read_settings(client, name), removals)
-        plan = live.plan_tenant_changes(client, with_pod_security_level(client, wanted, warn))
+        plan = cluster_tenants.plan_tenant_changes(client, with_pod_security_level(client, wanted, warn))
         check_domains(client, wanted)
         for gap in list_isolation_gaps(client, wanted):
             warn(gap)
-        going = live.list_planned_changes(plan)
+        going = cluster_tenants.list_planned_changes(plan)
         lost = [loss.text for loss in plan.losses]
         if going and (plan.plan.before or lost) and not yes:
             confirm(options.user, "\n".join([table.format_changes(going), *lost, f"Change the tenant {name}?"]))
@@ -64,7 +64,7 @@ def create_tenant(
         if apply_ownership_policy(client) and not going:
             going = [{"action": "change", "kind": "ValidatingAdmissionPolicy", "name": POLICY, "fields": []}]
         for source in wanted.spec["allowFrom"]:
-            if not live.find_namespace(client, source):
+            if not cluster_tenants.find_namespace(client, source):
                 warn(f"allowFrom: namespace {source} not found; for an Ingress controller, use --ingress")
     text = f"{name}: {table.format_change_counts(going)}" if going else f"{name}: nothing to change"
     return Outcome("TenantCreated", data={"name": name, "changes": going}, text=text, warnings=tuple(warnings))
@@ -73,23 +73,23 @@ def create_tenant(
 def list_tenants(options: Options) -> Outcome:
     """List all tenants. Raises SlothError."""
     with _open_admin_client(options) as client:
-        data = {"tenants": live.read_tenants(client)}
+        data = {"tenants": cluster_tenants.read_tenants(client)}
     return Outcome("Tenants", data=data, show=lambda chosen: table.print_tenant_table(data, chosen))
 
 
 def show_tenant(options: Options, name: str) -> Outcome:
     """Describe one tenant. Raises SlothError."""
     with _open_admin_client(options) as client:
-        data = live.describe_tenant(client, name)
+        data = cluster_tenants.describe_tenant(client, name)
     return Outcome("Tenant", data=data, show=lambda chosen: table.print_tenant_details(data, chosen))
 
 
 def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
     """Delete a tenant with everything in its namespace. Raises SlothError."""
     with _open_admin_client(options) as client:
-        losses = client.run(find_losses("delete", live.require_tenant_namespace(client, name)))
+        losses = client.run(find_losses("delete", cluster_tenants.require_tenant_namespace(client, name)))
         warnings = tuple(loss.text for loss in losses)
-        lost = live.count_objects_to_delete(client, name)
+        lost = cluster_tenants.count_objects_to_delete(client, name)
         if yes:
             for warning in warnings:
                 options.user.warn(warning)
@@ -98,7 +98,7 @@ def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
             confirm(options.user, "\n".join([*overview, *warnings, f"Delete the tenant {name} and all this?"]))
             end_dry_run(options)
             _refuse_new_losses(client, name, warnings)
-        live.delete_tenant_and_wait(client, name)
+        cluster_tenants.delete_tenant_and_wait(client, name)
         apply_ownership_policy(client)
     data = {"name": name, "lost": lost, "losses": [loss.as_data() for loss in losses]}
     return Outcome("TenantDeleted", data=data, text=f"{name}: deleted", warnings=warnings)
@@ -106,7 +106,7 @@ def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
 
 def _refuse_new_losses(client: Client, name: str, shown: Collection[str]) -> None:
     """Raise KubernetesError if the tenant gained more data while the confirmation prompt was open."""
-    losses = client.run(find_losses("delete", live.require_tenant_namespace(client, name)))
+    losses = client.run(find_losses("delete", cluster_tenants.require_tenant_namespace(client, name)))
     if new := [loss.text for loss in losses if loss.needs_consent and loss.text not in shown]:
         summary = f"the tenant {name} has got more data: nothing was deleted"
         raise KubernetesError(
@@ -117,7 +117,7 @@ def _refuse_new_losses(client: Client, name: str, shown: Collection[str]) -> Non
 def show_storage_templates(options: Options, template: str) -> Outcome:
     """Show one StorageClass template as a manifest, or list all templates. Raises UsageError for an unknown template."""
     if template:
-        text = storage.read_template(template)
+        text = storage_templates.read_template(template)
         return Outcome("StorageClass", data={"name": template, "manifest": text}, text=text)
-    data = {"templates": storage.list_templates()}
+    data = {"templates": storage_templates.list_templates()}
     return Outcome("StorageClasses", data=data, show=lambda chosen: table.print_template_table(data, chosen))

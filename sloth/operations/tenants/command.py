@@ -11,7 +11,7 @@ import typer
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
-from sloth.runtime.destructive import run_destructive
+from sloth.runtime.destructive_commands import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="The tenant, and its namespace.")]

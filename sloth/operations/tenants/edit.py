@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.owners import read_tenant_domains
+from sloth.applications.domain_ownership import read_tenant_domains
 from sloth.errors import UsageError
 from sloth.kube.pod_security import ENFORCE
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.operations.tenants import live
+from sloth.operations.tenants import cluster_tenants
 from sloth.operations.tenants.objects import LABEL, QUOTA, QUOTA_KEYS, ROLES
 from sloth.operations.tenants.spec import Tenant
 
@@ -21,8 +21,8 @@ _NAMESPACE_LABEL = "kubernetes.io/metadata.name"
 
 def read_settings(client: Client, name: str) -> dict[str, Any]:
     """Return the settings that the tenant's objects show, or nothing for a new tenant. Raises ApiError."""
-    space = live.find_namespace(client, name)
-    if space is None or not live.is_tenant(space, name):
+    space = cluster_tenants.find_namespace(client, name)
+    if space is None or not cluster_tenants.is_tenant(space, name):
         return {}
     quota, limits = client.look_up([(client.resource(kind), name, QUOTA) for kind in ("resourcequotas", "limitranges")])
     hard = (quota or {}).get("spec", {}).get("hard", {})
@@ -42,7 +42,7 @@ def read_settings(client: Client, name: str) -> dict[str, Any]:
         "ingress": "allow-ingress" in policies,
         "internet": "allow-internet" in policies,
     }
-    return found | live.read_members(client, name)
+    return found | cluster_tenants.read_members(client, name)
 
 
 def edit_tenant(given: Tenant, named: Collection[str], present: Mapping[str, Any], removals: Sequence[str]) -> Tenant:

@@ -36,14 +36,14 @@ def load_tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenan
     Raises UsageError for an invalid name, and ConfigError with all other problems.
     """
     from sloth.config.defaults import fill_schema_defaults
-    from sloth.config.explain import explain_schema_errors
     from sloth.config.load import read_spec_file
     from sloth.config.merge import merge, remove_null_keys
     from sloth.config.problem import combine_problems, sort_problems
-    from sloth.config.reader import parse_spec_file
-    from sloth.config.rules.amounts import check_amounts
-    from sloth.config.tree import Mark, PositionIndex, build_tree
-    from sloth.config.validator import find_schema_errors
+    from sloth.config.rules.quantities import check_amounts
+    from sloth.config.schema_errors import explain_schema_errors
+    from sloth.config.schema_validator import find_schema_errors
+    from sloth.config.yaml_reader import parse_spec_file
+    from sloth.config.yaml_tree import Mark, PositionIndex, build_tree
 
     if not _NAME.fullmatch(name) or name in ("default", ACCOUNTS) or name.startswith("kube-"):
         raise UsageError(

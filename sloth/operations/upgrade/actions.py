@@ -8,41 +8,41 @@ from dataclasses import replace
 from typing import Any
 
 from sloth import registry
-from sloth.backup.record import build_status_summary
+from sloth.backup.state_entries import build_status_summary
 from sloth.config.differences import format_extra_edits_warning, list_edited_settings
 from sloth.config.load import Loaded
 from sloth.errors import UsageError
-from sloth.managed.refusals import NO_BATCH, refuse_managed
+from sloth.managed.unsupported_commands import NO_BATCH, refuse_managed
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command, Gate, UnfinishedWork
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.severity import Severity
 from sloth.model.versions import Components, format_minor_version, list_upgrade_targets, matches_requested_version
-from sloth.node_setup.reserve import advise_memory_reserve
+from sloth.node_setup.kubelet_defaults import advise_memory_reserve
 from sloth.operations.upgrade.etcd_plan import plan_etcd
 from sloth.operations.upgrade.flow import apply_phases, plan_phases, runtime_patch_phases
-from sloth.operations.upgrade.look import Inspection
+from sloth.operations.upgrade.inspect import Inspection
 from sloth.operations.upgrade.managed_actions import plan_managed_upgrade, upgrade_managed_cluster
-from sloth.operations.upgrade.order import describe_upgrade_order
+from sloth.operations.upgrade.node_order import describe_upgrade_order
 from sloth.operations.upgrade.phase_begin import check_cluster_for_upgrade, refuse_blocked_upgrade
-from sloth.operations.upgrade.phase_look import is_running_target_version, read_inspection, require_kubectl, require_upgrades
+from sloth.operations.upgrade.phase_inspect import is_running_target_version, read_inspection, require_kubectl, require_upgrades
 from sloth.operations.upgrade.phase_outage import PredictUpgradeOutages, plan_worker_batches
-from sloth.operations.upgrade.target import choose_target_version, propose_target_version
-from sloth.phases.rolling.batches import RolloutSettings, resolve_rollout_settings
-from sloth.phases.rolling.checks import map_server_addresses
-from sloth.phases.rolling.finding import finding_to_json
+from sloth.operations.upgrade.target_version import choose_target_version, propose_target_version
+from sloth.phases.nodes.rolling.batches import RolloutSettings, resolve_rollout_settings
+from sloth.phases.nodes.rolling.checks import map_server_addresses
+from sloth.phases.nodes.rolling.finding import finding_to_json
 from sloth.runtime.applied_spec import load_for_runtime_patch, select_upgrade_settings, with_applied_runtimes
 from sloth.runtime.architectures import expected_architectures
 from sloth.runtime.artifacts import prepare_delivery
 from sloth.runtime.confirmation import confirm, require_interactive_user
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.kept_version import untested_warnings, with_current_minor
+from sloth.runtime.kubernetes_version import untested_warnings, with_current_minor
+from sloth.runtime.latest_versions import available_versions
 from sloth.runtime.runtime_patches import describe_patches, find_runtime_patches, with_runtime_patches
-from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.skipped_nodes import with_unreachable_nodes
 from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.sync.older_spec import is_in_spec, refuse_outdated_spec, warn_about_outdated_spec, with_applied_edits
-from sloth.runtime.versions import available_versions
+from sloth.runtime.state_sync.spec_edits import is_in_spec, refuse_outdated_spec, warn_about_outdated_spec, with_applied_edits
 from sloth.versions.removed_apis import list_removed_apis
 
 BLOCKED = 15  # exit code of `plan` when something stands in the way

@@ -7,10 +7,10 @@ from types import MappingProxyType
 
 from sloth.model.finding import Finding
 from sloth.model.versions import format_minor_version, list_skew_problems, minor, parse_version
-from sloth.operations.upgrade import addons, extensions
-from sloth.operations.upgrade.look import Inspection
-from sloth.phases.rolling.checks import check_budgets, check_nodes
-from sloth.phases.rolling.finding import build_blocker, build_unknown_finding, build_warning
+from sloth.operations.upgrade import addon_compatibility, api_extension_checks
+from sloth.operations.upgrade.inspect import Inspection
+from sloth.phases.nodes.rolling.checks import check_budgets, check_nodes
+from sloth.phases.nodes.rolling.finding import build_blocker, build_unknown_finding, build_warning
 from sloth.versions.removed_apis import RemovedApi, list_dropped_apis
 
 _MAX_SNAPSHOT_AGE = 24 * 3600.0  # seconds after which a snapshot is worth a word
@@ -42,8 +42,8 @@ def run_upgrade_checks(
         *_check_deprecated_apis(seen.apis, running, target),
         *_check_dropped_api_objects(seen.dropped, running, target),
         *check_budgets(seen.budgets, seen.idle_budgets),
-        *extensions.check_extensions(seen.extensions, components, after),
-        *addons.check_running_addons(seen.addons, target),
+        *api_extension_checks.check_extensions(seen.extensions, components, after),
+        *addon_compatibility.check_running_addons(seen.addons, target),
         *_check_snapshot_age(seen.snapshot, now),
     ]
     return sorted(found, key=lambda each: -each.severity)
@@ -54,8 +54,8 @@ def run_workload_checks(seen: Inspection, running: str, target: str) -> list[Fin
     return [
         *_check_deprecated_apis(seen.apis, running, target),
         *check_budgets(seen.budgets),
-        *extensions.check_extensions(seen.extensions, {}, {}),
-        *addons.check_running_addons(seen.addons, target),
+        *api_extension_checks.check_extensions(seen.extensions, {}, {}),
+        *addon_compatibility.check_running_addons(seen.addons, target),
     ]
 
 

@@ -20,7 +20,7 @@ from sloth.etcd.versions import (
 from sloth.model.cluster import Cluster
 from sloth.model.finding import Finding
 from sloth.model.versions import list_upgrade_targets, minor, parse_version, sort_newest_first
-from sloth.phases.rolling.finding import build_blocker, build_unknown_finding
+from sloth.phases.nodes.rolling.finding import build_blocker, build_unknown_finding
 
 MEMBER_FACT = "upgrade.etcd."  # and a member's name: its version, as a fact of the node that was asked
 CLEARED = "etcd"  # in `record.upgrade`: the target for which the versions of all members were found right

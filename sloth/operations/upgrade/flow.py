@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 from sloth.certificates.kubelets import RenewKubelets
-from sloth.cluster.versions import SelectNodeVersions
+from sloth.cluster.node_versions import SelectNodeVersions
 from sloth.model.phase import Phase
 from sloth.operations.upgrade.phase_begin import BeginUpgrade
 from sloth.operations.upgrade.phase_etcd import UpgradeEtcd
 from sloth.operations.upgrade.phase_finish import FinishUpgrade
-from sloth.operations.upgrade.phase_look import InspectCluster
+from sloth.operations.upgrade.phase_inspect import InspectCluster
 from sloth.operations.upgrade.phase_nodes import PreloadImages, UpgradeControlPlane, UpgradeWorkers
 from sloth.operations.upgrade.phase_runtime import PatchRuntime
-from sloth.phases.backup_schedule import BackupSchedule
+from sloth.phases.backup.schedule import BackupSchedule
 from sloth.phases.connect import Connect
+from sloth.phases.dependencies import Tools
+from sloth.phases.find_machines import Survey
+from sloth.phases.hosts.unpin_images import UnpinImages
 from sloth.phases.inspect import Inspect
-from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.rolling.batches import RolloutSettings
-from sloth.phases.rolling.spread_dns import SpreadDns
-from sloth.phases.settle import ClusterServices
-from sloth.phases.survey import Survey
-from sloth.phases.tools import Tools
-from sloth.phases.unpin_images import UnpinImages
+from sloth.phases.kubernetes.await_ready import ClusterServices
+from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
+from sloth.phases.nodes.rolling.batches import RolloutSettings
+from sloth.phases.nodes.rolling.spread_dns import SpreadDns
 
 
 def plan_phases(tools: Tools) -> list[Phase]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.phases.rolling.halt import Halt
+from sloth.phases.nodes.rolling.halt import Halt
 
 RESUME = "sloth upgrade apply --resume"
 

@@ -7,22 +7,22 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.errors import ConnectError, KubernetesError, MachinesError
-from sloth.managed.cloud import apply_layout, current_layout, require_recorded_cluster
+from sloth.managed.cluster_phases import apply_layout, current_layout, require_recorded_cluster
 from sloth.managed.layout import Layout, find_newest_minor, minor_to_full_version, parse_minor_version
 from sloth.managed.nodes import count_ready, list_outdated_nodes
 from sloth.managed.pools import await_pools, warn_of_drain
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.finding import Finding
-from sloth.model.gone_node import REPLACING_DELETES
+from sloth.model.lost_node_hints import REPLACING_DELETES
 from sloth.model.phase import AtService, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.operations.upgrade import addons
+from sloth.operations.upgrade import addon_compatibility
 from sloth.operations.upgrade.checks import run_workload_checks
-from sloth.operations.upgrade.look import Inspection
-from sloth.operations.upgrade.look_api import inspect_through_api
-from sloth.phases.rolling.finding import build_blocker
-from sloth.phases.server import build_api_request
+from sloth.operations.upgrade.inspect import Inspection
+from sloth.operations.upgrade.inspect_api import inspect_through_api
+from sloth.phases.find_server import build_api_request
+from sloth.phases.nodes.rolling.finding import build_blocker
 
 
 def plan_upgrade_steps(layout: Layout, target: str) -> Iterator[tuple[str, Layout]]:
@@ -75,8 +75,8 @@ class Look:
             found.append(build_blocker("nodes", "the replacement of a pool is not finished", "sloth up"))
         if target != cluster.version:
             found += [
-                *addons.check_unsupported_addons(installed, target),
-                *addons.check_untested_addons(installed, cluster.version, target),
+                *addon_compatibility.check_unsupported_addons(installed, target),
+                *addon_compatibility.check_untested_addons(installed, cluster.version, target),
             ]
         found += run_workload_checks(self.seen, cluster.version, target)
         return sorted(found, key=lambda each: -each.severity)

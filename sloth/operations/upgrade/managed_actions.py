@@ -7,12 +7,12 @@ from typing import Any
 
 from sloth.config.load import load_recorded_spec
 from sloth.errors import UsageError
-from sloth.managed.cloud import FindCluster, current_layout
+from sloth.managed.api_connection import ReachApi
+from sloth.managed.cluster_phases import FindCluster, current_layout
 from sloth.managed.layout import find_newest_minor, minor_to_full_version, parse_minor_version
 from sloth.managed.outages import list_upgrade_steps
 from sloth.managed.pools import ListMembers
-from sloth.managed.reach import ReachApi
-from sloth.managed.support import find_support
+from sloth.managed.version_support import find_support
 from sloth.model.cluster import Cluster
 from sloth.model.options import Outcome
 from sloth.model.outage import Outages
@@ -20,9 +20,9 @@ from sloth.model.severity import Severity
 from sloth.model.versions import list_upgrade_targets
 from sloth.operations.upgrade.managed import Look, UpgradeManagedCluster, list_outdated_pools, plan_upgrade_steps
 from sloth.operations.upgrade.phase_begin import refuse_blocked_upgrade
-from sloth.operations.upgrade.target import choose_target_version, propose_target_version
-from sloth.phases.outages import PredictOutages
-from sloth.phases.rolling.finding import finding_to_json
+from sloth.operations.upgrade.target_version import choose_target_version, propose_target_version
+from sloth.phases.nodes.outages import PredictOutages
+from sloth.phases.nodes.rolling.finding import finding_to_json
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext
 from sloth.runtime.lock_file import spec_folder

@@ -16,17 +16,22 @@ from sloth.model.finding import Finding
 from sloth.model.phase import PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.severity import Severity
-from sloth.operations.upgrade.addons import check_unsupported_addons, check_untested_addons
+from sloth.operations.upgrade.addon_compatibility import check_unsupported_addons, check_untested_addons
 from sloth.operations.upgrade.checks import run_upgrade_checks
 from sloth.operations.upgrade.etcd_plan import plan_etcd
 from sloth.operations.upgrade.halt import RESUME
-from sloth.operations.upgrade.phase_look import read_inspection, require_working_server
+from sloth.operations.upgrade.phase_inspect import read_inspection, require_working_server
 from sloth.operations.upgrade.removed_settings import check_removed_settings
 from sloth.phases.etcd_version import fetch_etcd
-from sloth.phases.quorum import guard_restart, save_snapshot
-from sloth.phases.rolling.checks import check_pool_limits, list_unavailable_nodes, list_unreachable_workers, map_server_addresses
-from sloth.phases.rolling.finding import build_blocker, build_warning
-from sloth.phases.unknown_keys import refuse_unknown_keys
+from sloth.phases.kubernetes.quorum import guard_restart, save_snapshot
+from sloth.phases.nodes.rolling.checks import (
+    check_pool_limits,
+    list_unavailable_nodes,
+    list_unreachable_workers,
+    map_server_addresses,
+)
+from sloth.phases.nodes.rolling.finding import build_blocker, build_warning
+from sloth.phases.unknown_encryption_keys import refuse_unknown_keys
 
 
 @dataclass(frozen=True)

@@ -17,10 +17,10 @@ from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.step import Step, script_from_steps
 from sloth.operations.upgrade.etcd_plan import CLEARED, list_outdated_members, plan_etcd
 from sloth.operations.upgrade.halt import RESUME, halt_on_failure
-from sloth.operations.upgrade.phase_look import read_etcd_versions
+from sloth.operations.upgrade.phase_inspect import read_etcd_versions
 from sloth.phases.etcd_version import fetch_etcd, record_component_versions
-from sloth.phases.inventory import build_prepare_inventory_steps
-from sloth.phases.quorum import find_other_server, guard_restart
+from sloth.phases.hosts.inventory import build_prepare_inventory_steps
+from sloth.phases.kubernetes.quorum import find_other_server, guard_restart
 
 
 @dataclass(frozen=True)

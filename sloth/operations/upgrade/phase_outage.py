@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from sloth.model.cluster import Cluster
 from sloth.model.outage import Outages, list_rolling_steps
 from sloth.model.phase import PhaseRun
-from sloth.operations.upgrade.phase_look import read_inspection
-from sloth.phases.outages import PredictOutages
-from sloth.phases.rolling.batches import RolloutSettings, split_into_batches
-from sloth.phases.rolling.checks import map_pool_limits
+from sloth.operations.upgrade.phase_inspect import read_inspection
+from sloth.phases.nodes.outages import PredictOutages
+from sloth.phases.nodes.rolling.batches import RolloutSettings, split_into_batches
+from sloth.phases.nodes.rolling.checks import map_pool_limits
 
 
 @dataclass

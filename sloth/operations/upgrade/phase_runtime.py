@@ -8,11 +8,11 @@ from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import script_from_steps
-from sloth.operations.upgrade.phase_look import require_kubectl, require_working_server
+from sloth.operations.upgrade.phase_inspect import require_kubectl, require_working_server
 from sloth.phases.etcd_version import record_component_versions
+from sloth.phases.kubernetes.quorum import find_other_server, guard_restart
+from sloth.phases.nodes.rolling.health_gate import wait_for_healthy_nodes
 from sloth.phases.prepare import build_prepare_scripts, mark_prepared
-from sloth.phases.quorum import find_other_server, guard_restart
-from sloth.phases.rolling.gate import wait_for_healthy_nodes
 
 
 @dataclass(frozen=True)

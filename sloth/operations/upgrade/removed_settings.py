@@ -5,7 +5,7 @@ from __future__ import annotations
 from sloth.model.cluster import Cluster
 from sloth.model.finding import Finding
 from sloth.model.versions import format_minor_version, minor
-from sloth.phases.rolling.finding import build_blocker, build_warning
+from sloth.phases.nodes.rolling.finding import build_blocker, build_warning
 from sloth.versions.removed_settings import Settings, find_upgrade_blockers, get_spec_settings
 
 _UNLIMITED_EVENTS = (1, 37)  # CHANGELOG-1.37.md

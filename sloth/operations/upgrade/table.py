@@ -12,10 +12,10 @@ from sloth.hints import add_program_path, add_selection_options, complete_next_l
 from sloth.model.options import Options
 from sloth.model.outage import parse_outages
 from sloth.operations.upgrade.checks import format_age
-from sloth.operations.upgrade.order import describe_upgrade_order
-from sloth.terminal.alike import group_similar_items, merge_similar_nodes, shorten_lists, strip_names_and_numbers
+from sloth.operations.upgrade.node_order import describe_upgrade_order
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.sentences import print_sentences
+from sloth.terminal.group_similar import group_similar_items, merge_similar_nodes, shorten_lists, strip_names_and_numbers
+from sloth.terminal.word_wrap import print_sentences
 
 _MARKS = {"blocks": ("✗ ", "red"), "unknown": ("? ", "yellow"), "warns": ("! ", "yellow")}
 _COLOUR = {"Ready": "green", "NotReady": "red", "unknown": "yellow"}

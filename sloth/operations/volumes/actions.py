@@ -7,17 +7,17 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.errors import Interrupted
-from sloth.managed.refusals import NO_VOLUMES
+from sloth.managed.unsupported_commands import NO_VOLUMES
 from sloth.model.command_needs import READING, RECOVERING, Command
 from sloth.model.options import Options, Outcome
-from sloth.model.volume_view import VolumeView, suggest_recovery_command
+from sloth.model.volume_status import VolumeView, suggest_recovery_command
 from sloth.operations.volumes.phases import ResetVolumes
-from sloth.phases import looks
+from sloth.phases import discovery
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import run_context
-from sloth.runtime.destructive import end_dry_run
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.volume_views import inspect_volumes, search_volume_backups
+from sloth.runtime.volume_inventory import inspect_volumes, search_volume_backups
 
 _MARKED = ("lost", "waiting")
 _LIST = Command("volumes", READING, on_managed=NO_VOLUMES)
@@ -62,7 +62,7 @@ def reset_volumes(options: Options, names: Sequence[str], *, lose_volumes: bool 
         reset = ResetVolumes(views, context.tools.kept_volumes, names, lose_volumes, done.update, announce, bool(options.dry_run))
         reset = replace(reset, find_doubt=backups.find_doubt)
         try:
-            cluster = context.run([*looks.connect_phases(context.tools), reset], context.cluster(as_recorded=True))
+            cluster = context.run([*discovery.connect_phases(context.tools), reset], context.cluster(as_recorded=True))
         except Interrupted as error:
             left = [name for name in names if name not in done]
             error.hint = shlex.join(["sloth", "volumes", "reset", *left, *(["--allow-data-loss"] if lose_volumes else [])])

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from sloth.cluster.claims.new_claim import CreateClaim, derive_volume_name, require_claim_name
+from sloth.cluster.volume_restore.new_claim import CreateClaim, derive_volume_name, require_claim_name
 from sloth.errors import UsageError
-from sloth.managed.refusals import NO_VOLUMES
+from sloth.managed.unsupported_commands import NO_VOLUMES
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.options import Options, Outcome
-from sloth.phases.kept_volumes import refuse_if_restore_pending
-from sloth.phases.looks import connect_phases
+from sloth.phases.discovery import connect_phases
+from sloth.phases.volumes.kept_volumes import refuse_if_restore_pending
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.volume_views import inspect_volumes
+from sloth.runtime.volume_inventory import inspect_volumes
 
 
 def adopt_folder(options: Options, folder: str, claim: str) -> Outcome:

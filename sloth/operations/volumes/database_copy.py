@@ -6,17 +6,17 @@ import json
 from dataclasses import dataclass, field
 from shlex import join
 
+from sloth.addon_manager.render import LABEL, MAJOR
 from sloth.applications.pods import get_container
 from sloth.applications.postgres import CONTAINER, choose_image
-from sloth.catalogue.render import LABEL, MAJOR
-from sloth.cluster.claims.new_claim import find_claim
-from sloth.cluster.claims.request import ClaimResult
+from sloth.cluster.volume_restore.new_claim import find_claim
+from sloth.cluster.volume_restore.request import ClaimResult
 from sloth.hints import add_program_path, add_selection_options
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
 from sloth.model.phase import PhaseRun
-from sloth.phases.server import build_api_request
+from sloth.phases.find_server import build_api_request
 
 
 @dataclass

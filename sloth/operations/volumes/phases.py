@@ -12,11 +12,11 @@ from sloth.model.cluster import Cluster
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.phase import Api, PhaseRun, UpdateRecord
 from sloth.model.volume import Volume
-from sloth.model.volume_view import VolumeView, suggest_recovery_command
+from sloth.model.volume_status import VolumeView, suggest_recovery_command
 from sloth.model.waiver import Waiver
 from sloth.operations.volumes.reset import find_reset_targets, reset_volume
-from sloth.phases.kept_volumes import KeptVolumeStorage, refuse_if_restore_pending
-from sloth.phases.server import list_api_servers
+from sloth.phases.find_server import list_api_servers
+from sloth.phases.volumes.kept_volumes import KeptVolumeStorage, refuse_if_restore_pending
 
 
 @dataclass(frozen=True)

@@ -6,26 +6,26 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.backup.unpack import normalize_member
-from sloth.backup.wal.moment import parse_recovery_target
-from sloth.cluster.claims.clients import list_lost_databases, restart_database_clients
-from sloth.cluster.claims.copies import Copies, read_one_backup, search_volume_backups
-from sloth.cluster.claims.databases import finish_database_restores
-from sloth.cluster.claims.new_claim import require_claim_name
-from sloth.cluster.claims.request import ClaimResult, RestoreRequest
-from sloth.cluster.claims.restore import restore_claims
+from sloth.backup.wal.recovery_target import parse_recovery_target
+from sloth.cluster.volume_restore.backup_choice import Copies, read_one_backup, search_volume_backups
+from sloth.cluster.volume_restore.clients import list_lost_databases, restart_database_clients
+from sloth.cluster.volume_restore.databases import finish_database_restores
+from sloth.cluster.volume_restore.new_claim import require_claim_name
+from sloth.cluster.volume_restore.request import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.restore import restore_claims
 from sloth.errors import UsageError, raise_all
-from sloth.managed.refusals import NO_VOLUMES
+from sloth.managed.unsupported_commands import NO_VOLUMES
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.options import Options, Outcome
 from sloth.operations.volumes.database_copy import PrepareDatabaseCopy
-from sloth.phases.looks import connect_phases
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import enforce_protection
-from sloth.runtime.silent_ending import with_errors
+from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.skipped_nodes import with_errors
 from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.spec_conflicts import enforce_protection
 
 _RESTORE = Command("volumes-restore", RECOVERING, on_managed=NO_VOLUMES)
 

@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.model.kept_image import KeptImage
+from sloth.model.loaded_image import KeptImage
 from sloth.runtime.images.repack import replace_index, to_tar
 
 _ENGINES = ("docker", "podman", "nerdctl")

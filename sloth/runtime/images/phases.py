@@ -10,21 +10,21 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasContainerd
 from sloth.errors import UsageError, raise_all
-from sloth.model import missed
+from sloth.model import missed_changes
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Ask, Script, run_step, script_from_steps
-from sloth.phases.loaded_images import (
+from sloth.phases.find_server import require_running
+from sloth.phases.hosts.loaded_images import (
     LABEL,
     build_image_import_steps,
     build_image_removal_step,
     parse_loaded_images,
     shorten_digest,
 )
-from sloth.phases.server import require_running
-from sloth.phases.silence import mark_stopped_unreachable, run_on_reachable_nodes
+from sloth.phases.unreachable import mark_stopped_unreachable, run_on_reachable_nodes
 from sloth.runtime.images.archive import Archive
 
 
@@ -46,7 +46,7 @@ class Load:
         images = [name for archive in self.archives for name in archive.names]
         if not self.is_temporary and cluster.record.with_loaded_images(images) != cluster.record:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: record.with_loaded_images(images))))
-        return (yield from record_missed_image_change(cluster, images, self.nodes, missed.LOAD))
+        return (yield from record_missed_image_change(cluster, images, self.nodes, missed_changes.LOAD))
 
     def _refuse_other_architectures(self, archive: Archive, nodes: Mapping[str, str]) -> None:
         odd = {name: kind for name, kind in nodes.items() if archive.architectures and kind not in archive.architectures}
@@ -109,7 +109,7 @@ class Remove:
         )
         if not self.nodes and self.image in cluster.record.loaded_images:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: record.without_loaded_image(self.image))))
-        return (yield from record_missed_image_change(cluster, [self.image], self.nodes, missed.REMOVE))
+        return (yield from record_missed_image_change(cluster, [self.image], self.nodes, missed_changes.REMOVE))
 
 
 def record_missed_image_change(cluster: Cluster, images: Sequence[str], nodes: Collection[str], change: str) -> PhaseRun:
@@ -119,12 +119,12 @@ def record_missed_image_change(cluster: Cluster, images: Sequence[str], nodes: C
     """
     chosen = [lease.name for lease in cluster.record.leases if not nodes or lease.name in nodes]
     away = [name for name in chosen if name in cluster.silent_members]
-    keys = [missed.IMAGE + image for image in images]
+    keys = [missed_changes.IMAGE + image for image in images]
 
     def note(record: Record) -> Record:
-        record = missed.clear_missed_changes(record, chosen, keys)
+        record = missed_changes.clear_missed_changes(record, chosen, keys)
         for key in keys:
-            record = missed.add_missed_change(record, away, key, change)
+            record = missed_changes.add_missed_change(record, away, key, change)
         return record
 
     if note(cluster.record) == cluster.record:

@@ -11,10 +11,10 @@ from dataclasses import replace
 from sloth.config.load import Loaded
 from sloth.model.autoscaling import has_sloth_on_nodes
 from sloth.model.options import Environment
-from sloth.phases.maintenance import Installer
-from sloth.runtime.open_run import OpenRun
+from sloth.phases.maintenance.install import Installer
+from sloth.runtime.context_protocol import OpenRun
 from sloth.runtime.spec import data_root
-from sloth.runtime.spec_place import list_applied_files
+from sloth.runtime.spec_location import list_applied_files
 
 
 def make_installer(context: OpenRun) -> Installer | None:

@@ -1,4 +1,4 @@
-"""Supplies `sloth.phases.maintenance` with the running sloth's code, its libraries and the operator's secrets."""
+"""Supplies `sloth.phases.maintenance.install` with the running sloth's code, its libraries and the operator's secrets."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property, partial
 
 from sloth import registry
-from sloth.artifacts.full import explain_full_disk
-from sloth.artifacts.store import Store
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.disk_full import explain_full_disk
 from sloth.artifacts.wheels import Pin, WheelFinder, read_pip_settings
-from sloth.clouds.access import list_node_managed_clouds
+from sloth.clouds.firewall_access import list_node_managed_clouds
 from sloth.config.load import Loaded
 from sloth.errors import ConfigError, CredentialsError
 from sloth.files.paths import cache_dir
@@ -22,9 +22,9 @@ from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Upload
 from sloth.node_setup.maintenance.steps import DOWNLOADS
-from sloth.phases.maintenance import InstallMaintenance
+from sloth.phases.maintenance.install import InstallMaintenance
 from sloth.runtime.artifacts import uses_node_downloads
-from sloth.runtime.maintenance.program import digest_code, pack_code, select_pins
+from sloth.runtime.maintenance.code_bundle import digest_code, pack_code, select_pins
 from sloth.runtime.maintenance.secrets import Content, list_inherited_files, list_secret_readers, read_backup_keys
 
 _PARALLEL_DOWNLOADS = 6  # libraries

@@ -12,8 +12,8 @@ from functools import partial, reduce
 from operator import getitem
 from typing import Any
 
-from sloth.backup.record import get_keyring
-from sloth.clouds.access import list_node_managed_clouds
+from sloth.backup.state_entries import get_keyring
+from sloth.clouds.firewall_access import list_node_managed_clouds
 from sloth.config.load import Loaded
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.secret_ref import identify, next_to_spec, resolve_verbatim
@@ -21,7 +21,7 @@ from sloth.errors import CredentialsError
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.phases.maintenance import InheritedFile
+from sloth.phases.maintenance.install import InheritedFile
 from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.spec_references import list_references
 

@@ -12,13 +12,13 @@ from typing import Any
 from sloth.errors import SlothError
 from sloth.fleet.scope import open_scope
 from sloth.kube import ApiError
-from sloth.kube.workloads.verdict import is_sick
+from sloth.kube.workloads.object_health import is_sick
 from sloth.web.feed import FeedRequest, Frames
 from sloth.web.objects.diagnosis import LiveDiagnosis
 from sloth.web.objects.pods import escape_field_selector
 from sloth.web.objects.summary import list_permitted_actions, summarize_object
 from sloth.web.objects.target import Target, TargetMessage, find_target
-from sloth.web.overview.sources import Sources
+from sloth.web.overview.data_sources import Sources
 
 # Seconds. The object itself is watched; its events are read again after this time, and so is all without a watch.
 WHILE_SICK, WHILE_HEALTHY, _SHORTEST = 2.0, 5.0, 0.25

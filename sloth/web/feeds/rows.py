@@ -10,9 +10,9 @@ import msgspec
 
 from sloth.kube.api import Select
 from sloth.web.feed import FeedRequest, Frames
-from sloth.web.overview.watched import WatchedLists
-from sloth.web.tables.hub import InformerHub, Source
-from sloth.web.watching import NAMESPACE
+from sloth.web.overview.watched_lists import WatchedLists
+from sloth.web.short_watches import NAMESPACE
+from sloth.web.tables.informer_hub import InformerHub, Source
 
 _FRAME_INTERVAL = 0.2  # seconds between frames: nobody reads faster, and each costs the tab a sort
 

@@ -12,8 +12,8 @@ import msgspec
 from sloth.model.event import Event
 from sloth.web.feed import FeedRequest, Frames
 from sloth.web.runs.access import open_run, read_run_detail
-from sloth.web.runs.board import ProgressBoard, parse_event_line
-from sloth.web.runs.folder import RunFolder, Start
+from sloth.web.runs.progress_board import ProgressBoard, parse_event_line
+from sloth.web.runs.run_files import RunFolder, Start
 from sloth.web.server import Server
 
 _PAUSE = 0.25  # seconds between two looks at the files

@@ -9,12 +9,12 @@ from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
 from sloth.kube.workloads.owners import Key
 from sloth.kube.workloads.view import part
-from sloth.model.words import format_short_list
-from sloth.web.graphs import lines
+from sloth.model.text_formatting import format_short_list
+from sloth.web.graphs import chart_lines
 from sloth.web.graphs.model import Graphs
-from sloth.web.overview.history import STEP, History, Reading, Sample
-from sloth.web.overview.sources import Sources
-from sloth.web.tables.usage import PodUsage, read_pod_usage
+from sloth.web.overview.data_sources import Sources
+from sloth.web.overview.usage_history import STEP, History, Reading, Sample
+from sloth.web.tables.pod_usage import PodUsage, read_pod_usage
 
 _GAP_SECONDS = 450  # seconds without a sample: nobody looked, and the nodes took none
 _SOURCES = {
@@ -36,13 +36,13 @@ def draw_live_nodes(history: History, nodes: Collection[str], busiest: int = 0) 
     cpu, memory, cores, size = (
         {node: [each[column] if each else None for each in row] for node, row in readings.items()} for column in range(4)
     )
-    charts = lines.draw_node_charts({"cpu": (cpu, cores), "memory": (memory, size)}, 0 if "" in nodes else busiest)
+    charts = chart_lines.draw_node_charts({"cpu": (cpu, cores), "memory": (memory, size)}, 0 if "" in nodes else busiest)
     if history.source == "requests":
         for chart in charts:
             chart.title += " requested"
             if chart.unit != "percent":
                 chart.lines[0].name = "Requested"
-    gaps = [] if "" in nodes else lines.find_gaps(list(rows), cpu, {})
+    gaps = [] if "" in nodes else chart_lines.find_gaps(list(rows), cpu, {})
     notes = [*_SOURCES.get(history.source, []), "The lines grow while this page is open."]
     return Graphs(span="live", times=list(rows), charts=charts, gaps=gaps, notes=notes)
 

@@ -6,16 +6,16 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
-from sloth.analytics.samples import Restart
+from sloth.analytics.usage_samples import Restart
 from sloth.fleet.timeline import Change, build_reference, read_deploys, read_rollouts_and_events
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
+from sloth.kube.workloads.object_health import list_container_statuses
 from sloth.kube.workloads.owners import Key
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import list_container_statuses
 from sloth.kube.workloads.view import part
 from sloth.web.graphs.model import Graphs, Mark
-from sloth.web.overview.sources import Sources
+from sloth.web.overview.data_sources import Sources
 
 _AGE = 20.0  # seconds
 _MOST_TEXTS = 3  # of one mark

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from sloth.analytics.samples import Sample, Samples
-from sloth.applications.domain import TRAEFIK, build_traefik_name
-from sloth.health.tally import count_requests
+from sloth.analytics.usage_samples import Sample, Samples
+from sloth.applications.ingress import TRAEFIK, build_traefik_name
+from sloth.health.request_counts import count_requests
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.workloads.owners import Key
 from sloth.kube.workloads.view import text
-from sloth.web.graphs import lines
+from sloth.web.graphs import chart_lines
 from sloth.web.graphs.model import Chart, Gap, Graphs, Line, Values
 
 _NOT_SAMPLED = (
@@ -60,16 +60,16 @@ def add_traffic_charts(graphs: Graphs, samples: Samples, site: Key, since: float
     requests, failed, timed, milliseconds = (
         {node: [each[column] if each else None for each in row] for node, row in amounts.items()} for column in range(4)
     )
-    totals = zip(lines.sum_known_values(milliseconds), lines.sum_known_values(timed), strict=True)
+    totals = zip(chart_lines.sum_known_values(milliseconds), chart_lines.sum_known_values(timed), strict=True)
     means: Values = [round(total / count / 1000, 6) if total is not None and count else None for total, count in totals]
     graphs.charts[:0] = [
-        Chart(title="Requests", unit="per-minute", lines=lines.draw_sum_lines(requests, "Requests")),
-        Chart(title="5xx responses", unit="per-minute", lines=lines.draw_sum_lines(failed, "Failed")),
+        Chart(title="Requests", unit="per-minute", lines=chart_lines.draw_sum_lines(requests, "Requests")),
+        Chart(title="5xx responses", unit="per-minute", lines=chart_lines.draw_sum_lines(failed, "Failed")),
         Chart(title="Response time", unit="seconds", lines=[Line(name="Mean", values=means)]),
     ]
     graphs.notes.append(_COUNTED)
     first = samples.times[has_traefik.index(True)]
-    for gap in lines.find_gaps(samples.times, requests, samples.unread, named=named):
+    for gap in chart_lines.find_gaps(samples.times, requests, samples.unread, named=named):
         if gap.end >= first and gap not in graphs.gaps:
             graphs.gaps.append(
                 Gap(start=max(gap.start, first), end=gap.end, text=gap.text.replace("samples", "requests counted", 1))

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives import hashes
 
 from sloth.certificates.self_signed import create_self_signed, to_general_name
 from sloth.errors import UsageError
-from sloth.files.durable import explain_write_errors, replace_file
+from sloth.files.atomic_write import explain_write_errors, replace_file
 from sloth.files.folders import private
 
 _RENEWAL = timedelta(days=30)

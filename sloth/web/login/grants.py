@@ -14,7 +14,7 @@ from sloth.web.login.keys import Keys
 from sloth.web.login.store import Store
 
 if TYPE_CHECKING:
-    from sloth.web.login.provider import Provider
+    from sloth.web.login.oidc_provider import Provider
 
 _PAUSE = 5.0  # seconds between two refreshes that fail
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.files.durable import create_file, explain_write_errors
+from sloth.files.atomic_write import create_file, explain_write_errors
 from sloth.files.folders import private
 from sloth.state import crypt
 from sloth.state.passphrase import passphrase

@@ -27,7 +27,7 @@ from sloth.web.login.tokens import Tokens
 from sloth.web.login.users import User, Users
 
 if TYPE_CHECKING:
-    from sloth.web.login.provider import Provider
+    from sloth.web.login.oidc_provider import Provider
 
 SESSION_LIFETIME, TICKET_LIFETIME = 7 * 86400, 3600  # seconds
 

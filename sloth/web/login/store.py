@@ -14,7 +14,7 @@ from typing import Any
 from sloth.errors import StateError
 from sloth.files.folders import private
 from sloth.files.paths import data_dir
-from sloth.kube.audit.own_changes import describe_change, log_change
+from sloth.kube.audit.non_api_changes import describe_change, log_change
 from sloth.model.options import Options
 from sloth.web.callers import Kind, Session
 

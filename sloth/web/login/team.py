@@ -12,9 +12,9 @@ from sloth.fleet import ClusterInfo
 from sloth.model.options import Options
 from sloth.model.spec import OidcSpec
 from sloth.runtime.spec import data_root, load_selected_spec
-from sloth.runtime.spec_place import find_spec_location
+from sloth.runtime.spec_location import find_spec_location
 from sloth.web.login.logins import Team
-from sloth.web.login.provider import Provider
+from sloth.web.login.oidc_provider import Provider
 
 
 def configure_team(options: Options, known: Sequence[ClusterInfo], share: Sequence[str], oidc_file: Path | None) -> Team:

@@ -8,25 +8,25 @@ from datetime import UTC, datetime
 
 from pydantic import BaseModel, Field
 
-from sloth.applications.app import PART_OF
-from sloth.applications.deploys import list_deploys
-from sloth.applications.journal import JOURNAL_LABEL, Journal, get_journal_name, parse_journal
+from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
+from sloth.addon_manager.render import LABEL
+from sloth.applications.deploy_history import list_deploys
+from sloth.applications.deploy_journal import JOURNAL_LABEL, Journal, get_journal_name, parse_journal
 from sloth.applications.postgres import is_database_object
-from sloth.backup.selection import LABEL as BACKUP_LABEL
-from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
-from sloth.catalogue.render import LABEL
-from sloth.fleet.plans.app_parts import identify_app_workload
+from sloth.applications.render import PART_OF
+from sloth.backup.volume_selection import LABEL as BACKUP_LABEL
+from sloth.fleet.plans.app_workloads import identify_app_workload
 from sloth.health.addons import name_owning_entry
+from sloth.health.applications.object_listing import get_owning_entry
 from sloth.health.applications.processes import describe_process, list_mounted_pvcs, name_used_database
-from sloth.health.applications.reading import get_owning_entry
 from sloth.health.applications.rollouts import find_serving_image, is_switching_version
 from sloth.health.applications.verdict import Verdict, get_running_version
 from sloth.health.observation import Process
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import Tone, count_pods, summarize_state
-from sloth.web.failures import Refusal
-from sloth.web.overview.addresses import Address, describe_addresses, list_ingress_routes
+from sloth.kube.workloads.object_health import Tone, count_pods, summarize_state
+from sloth.web.error_responses import Refusal
+from sloth.web.overview.published_addresses import Address, describe_addresses, list_ingress_routes
 
 _DEPLOYMENTS, _CRONJOBS, _STATEFULSETS = "deployments.apps", "cronjobs.batch", "statefulsets.apps"
 _INGRESSES, _CLAIMS, _JOURNALS = "ingresses.networking.k8s.io", "persistentvolumeclaims", "configmaps"

@@ -18,8 +18,8 @@ from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.kube import ApiError
 from sloth.kube.wire import SILENCE, Object, Request
 from sloth.kube.workloads.log_lines import ALL, LineSplitter, LogLine, LogOptions, Source, containers
+from sloth.kube.workloads.object_health import find_blocking_init_container
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import find_blocking_init_container
 from sloth.kube.workloads.view import Map, part, parts
 from sloth.web.objects.pods import POD, get_group_kind, has_pods, list_application_pods, list_pods
 from sloth.web.objects.target import Target

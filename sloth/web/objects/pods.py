@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from sloth.applications.app import COMPONENT, build_pod_selector
-from sloth.applications.going_back import read_database_name
-from sloth.catalogue.render import DATABASE
+from sloth.addon_manager.render import DATABASE
+from sloth.applications.render import COMPONENT, build_pod_selector
+from sloth.applications.rollback import read_database_name
 from sloth.errors import KubernetesError
-from sloth.fleet.plans.app_parts import identify_app_workload
+from sloth.fleet.plans.app_workloads import identify_app_workload
 from sloth.kube import AsyncClient
 from sloth.kube.api import Select, format_label_selector
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.owners import is_controlled_by
 
 MAX_PODS = 500

@@ -8,13 +8,13 @@ from datetime import UTC, datetime
 from pydantic import BaseModel, Field
 
 from sloth.fleet.changes.manifests import strip_managed_fields
-from sloth.fleet.plans.app_parts import identify_app_workload
+from sloth.fleet.plans.app_workloads import identify_app_workload
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import ApiError
 from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.wire import Object
-from sloth.kube.workloads.conventions import judge_condition, list_maps
-from sloth.kube.workloads.verdict import Tone, is_sick, read_state
+from sloth.kube.workloads.object_health import Tone, is_sick, read_state
+from sloth.kube.workloads.status_conventions import judge_condition, list_maps
 from sloth.kube.workloads.view import part
 from sloth.web.objects.diagnosis import Cause, Diagnosis
 from sloth.web.objects.events import list_events

@@ -12,8 +12,8 @@ from sloth.fleet.changes.manifests import check_path_segments
 from sloth.kube import AsyncClient, Resource
 from sloth.kube.api import resolve_single_namespace
 from sloth.kube.wire import Object
-from sloth.model.words import make_printable
-from sloth.web.depends import ClientDep
+from sloth.model.text_formatting import make_printable
+from sloth.web.route_dependencies import ClientDep
 
 _MOST_WARNINGS, _LONGEST_WARNING = 20, 1000  # clients and proxies refuse larger headers
 _TEXT = {"schema": {"type": "string"}}

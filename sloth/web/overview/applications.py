@@ -15,9 +15,10 @@ from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
 from sloth.kube.resource import format_object_key, match
 from sloth.kube.wire import Object
 from sloth.kube.workloads import owners
-from sloth.kube.workloads.verdict import Tone, count_pods, is_sick, summarize_state
+from sloth.kube.workloads.object_health import Tone, count_pods, is_sick, summarize_state
 from sloth.kube.workloads.view import part, text
-from sloth.web.overview.addresses import (
+from sloth.web.overview.concern import TONES, Concern
+from sloth.web.overview.published_addresses import (
     Address,
     Route,
     add_local_port,
@@ -26,7 +27,6 @@ from sloth.web.overview.addresses import (
     list_ingress_routes,
     list_load_balancer_routes,
 )
-from sloth.web.overview.concern import TONES, Concern
 
 MOST_APPLICATIONS, MOST_ADDRESSES = 200, 20
 _WORKLOADS = (*owners.WORKLOADS.values(), "cronjobs.batch")

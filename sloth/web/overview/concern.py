@@ -8,12 +8,12 @@ from typing import Any, Literal
 from pydantic import BaseModel, Field
 
 from sloth.fleet.timeline import Reference, build_reference
+from sloth.kube.workloads.object_health import Tone
 from sloth.kube.workloads.owners import Key, format_key
-from sloth.kube.workloads.verdict import Tone
 from sloth.model.change import RunOperation
 from sloth.model.finding import Evidence, Finding
 from sloth.model.severity import Severity
-from sloth.web.acceptances import AcceptableWarning, Acceptance, identify_warning
+from sloth.web.accepted_warnings import AcceptableWarning, Acceptance, identify_warning
 from sloth.web.findings import ShownFinding
 
 TONES: dict[str, Tone] = {"healthy": "good", "warning": "warning", "unknown": "warning", "critical": "bad"}

@@ -6,14 +6,14 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
-from sloth.fleet.allowed import choose_namespace, list_if_permitted
+from sloth.fleet.permitted_lists import choose_namespace, list_if_permitted
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.listing import controller
+from sloth.kube.workloads.object_health import ENDED, is_leftover_pod, read_state
+from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.owners import WORKLOADS, Key, find_workload
-from sloth.kube.workloads.requests import sum_resource
+from sloth.kube.workloads.pod_resources import sum_resource
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import ENDED, is_leftover_pod, read_state
 from sloth.kube.workloads.view import part, parts, text
 
 _KINDS = (*WORKLOADS.values(), "poddisruptionbudgets.policy", "resourcequotas")

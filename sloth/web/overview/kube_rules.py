@@ -10,13 +10,13 @@ from sloth.fleet.timeline import build_reference
 from sloth.health.nodes import build_uncordon_repair
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
-from sloth.kube.workloads.budgets import OWN_WORKLOADS, allowed, is_operator_managed
+from sloth.kube.workloads.disruption_budgets import OWN_WORKLOADS, allowed, is_operator_managed
+from sloth.kube.workloads.object_health import summarize_state
 from sloth.kube.workloads.owners import Key, build_object_key, format_key
 from sloth.kube.workloads.problems import find_problem
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.kube.workloads.verdict import summarize_state
 from sloth.kube.workloads.view import number, part, parts
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 from sloth.web.overview.concern import Concern, RunOffer, convert_to_concern, format_kube_command, merge_similar_concerns
 from sloth.web.overview.inventory import Inventory
 

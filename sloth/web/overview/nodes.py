@@ -10,12 +10,12 @@ from sloth.errors import ManyErrors, SlothError
 from sloth.health.probe import Link, Probe, ProbedNode
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import Tone, summarize_state
+from sloth.kube.workloads.object_health import Tone, summarize_state
 from sloth.kube.workloads.view import part, text
-from sloth.web.failures import Refusal
+from sloth.web.error_responses import Refusal
+from sloth.web.overview.data_sources import PAGE_WAIT_SECONDS, Sources
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.kube_rules import read_allocatable
-from sloth.web.overview.sources import PAGE_WAIT_SECONDS, Sources
 from sloth.web.overview.usage import sample_usage
 
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from sloth.fleet.timeline import Reference
-from sloth.health.applications.rule import AREA
-from sloth.health.pods import WORKLOAD_CODES
+from sloth.health.applications.rules import AREA
 from sloth.health.probe import Check, Probe
+from sloth.health.system_pods import WORKLOAD_CODES
 from sloth.web.overview.concern import Concern, build_run_offer
 
 _WARNS_OF_NOW = ("nodes", "pools", "pods", "addons")  # warnings of the other areas are about what is to come

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.fleet.timeline import Reference
-from sloth.health.applications.rule import suggest_diagnosis
+from sloth.health.applications.rules import suggest_diagnosis
 from sloth.model.finding import ObjectRef
 from sloth.web.findings import convert_cause
 from sloth.web.overview.concern import Concern

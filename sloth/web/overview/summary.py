@@ -8,26 +8,26 @@ from typing import Literal
 
 from pydantic import BaseModel, Field
 
-from sloth.assistant.diagnosis.basis import UNREADY_PODS
+from sloth.assistant.diagnosis.health_confidence import UNREADY_PODS
 from sloth.errors import ManyErrors, SlothError
-from sloth.health.applications.rule import AREA
+from sloth.health.applications.rules import AREA
 from sloth.health.applications.verdict import Verdict
 from sloth.health.probe import Probe
 from sloth.kube import EVERYWHERE
-from sloth.kube.workloads.verdict import Tone, is_node_ready
-from sloth.model.words import pluralize
+from sloth.kube.workloads.object_health import Tone, is_node_ready
+from sloth.model.text_formatting import pluralize
 from sloth.terminal.times import age
-from sloth.web.failures import Problem, serialize_error
+from sloth.web.error_responses import Problem, serialize_error
 from sloth.web.overview import kube_rules
 from sloth.web.overview.applications import Applications, rank_applications
 from sloth.web.overview.cache import Answer
 from sloth.web.overview.concern import Concern, identify_concern
+from sloth.web.overview.data_sources import Sources, is_outage
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.probe_rules import is_cluster_stopped, split_problems_and_risks
+from sloth.web.overview.problem_survey import Survey, build_unread_concern
 from sloth.web.overview.root_causes import merge_symptoms
-from sloth.web.overview.sources import Sources, is_outage
-from sloth.web.overview.survey import Survey, build_unread_concern
-from sloth.web.runs.simulated import SIMULATED_VERBS
+from sloth.web.runs.demo_launcher import SIMULATED_VERBS
 
 MOST_CONCERNS = 100
 State = Literal["read", "pending", "failed", "none"]

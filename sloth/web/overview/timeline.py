@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from sloth.errors import SlothError
-from sloth.fleet.allowed import choose_namespace
+from sloth.fleet.permitted_lists import choose_namespace
 from sloth.fleet.scope import Scope
 from sloth.fleet.timeline import (
     Change,
@@ -16,10 +16,10 @@ from sloth.fleet.timeline import (
     read_operation_log,
     read_rollouts_and_events,
 )
-from sloth.kube.workloads.verdict import Tone
+from sloth.kube.workloads.object_health import Tone
 from sloth.terminal.times import age
 from sloth.web.overview.cache import CachedResult
-from sloth.web.overview.sources import Sources, is_outage
+from sloth.web.overview.data_sources import Sources, is_outage
 from sloth.web.runs.store import Run, RunStore
 
 _AGE = 5.0  # seconds

@@ -10,18 +10,18 @@ from urllib.parse import quote
 
 from pydantic import BaseModel, Field
 
-from sloth.assistant.insights.evidence import UsageHistory, read_history_over_ssh
+from sloth.assistant.insights.cluster_data import UsageHistory, read_history_over_ssh
 from sloth.errors import ConnectError
-from sloth.fleet.allowed import API_TIMEOUT
+from sloth.fleet.permitted_lists import API_TIMEOUT
 from sloth.kube import EVERYWHERE, ApiError
 from sloth.kube.wire import Object, Request
 from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.view import part, parts
 from sloth.web.overview.cache import CachedResult
-from sloth.web.overview.history import SPAN, STEP, History, Reading, Source
+from sloth.web.overview.data_sources import PAGE_WAIT_SECONDS, Sources
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.kube_rules import read_allocatable
-from sloth.web.overview.sources import PAGE_WAIT_SECONDS, Sources
+from sloth.web.overview.usage_history import SPAN, STEP, History, Reading, Source
 
 _METRICS = "/apis/metrics.k8s.io/v1beta1"
 

@@ -17,15 +17,15 @@ from sloth.fleet.plans.actions import ACTIONS, read_selected_objects
 from sloth.fleet.plans.approve import approve, consume_operation_plan
 from sloth.fleet.plans.nodes import BY_API
 from sloth.fleet.plans.operations import read_request
-from sloth.fleet.plans.part import refuse_change
+from sloth.fleet.plans.planned_change import refuse_change
 from sloth.fleet.plans.pod_actions import name_debug_container
 from sloth.fleet.plans.propose import find_plan
 from sloth.kube import EVERYWHERE
 from sloth.kube.audit.auditor import person
 from sloth.model.change import ActOnObjects, Mend, ObjectName, RunOperation
-from sloth.web.buttons import ButtonPlan, list_buttons, plan_button_action
-from sloth.web.depends import ScopeDep, ServerDep
+from sloth.web.action_buttons import ButtonPlan, list_buttons, plan_button_action
 from sloth.web.objects.target import Kind, WarningClientDep
+from sloth.web.route_dependencies import ScopeDep, ServerDep
 from sloth.web.routes.proposals import Approved, Digest
 from sloth.web.routes.runs import LauncherDep
 

@@ -11,14 +11,14 @@ from typing import Annotated
 from fastapi import APIRouter, Depends, Path, Query
 
 from sloth.analytics.cost import Grouping
+from sloth.assistant.insights.cluster_data import Evidence, UsageHistory, read_node_history
 from sloth.assistant.insights.cost import CostReport, report_cost
-from sloth.assistant.insights.evidence import Evidence, UsageHistory, read_node_history
 from sloth.assistant.insights.findings import Report, plan_fix_for_finding
-from sloth.assistant.insights.questions import Question, build_report
+from sloth.assistant.insights.report_requests import Question, build_report
 from sloth.fleet.plans.plan import Plan
-from sloth.web.depends import ScopeDep
 from sloth.web.overview.cache import CachedResult
-from sloth.web.overview.sources import SourcesDep
+from sloth.web.overview.data_sources import SourcesDep
+from sloth.web.route_dependencies import ScopeDep
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["analytics"])
 _HISTORY_AGE = 60.0  # seconds

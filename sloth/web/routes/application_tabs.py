@@ -9,21 +9,21 @@ from pydantic import BaseModel, Field
 
 from sloth.fleet.plans.app_settings import SettingsChange, build_configure_operation
 from sloth.fleet.plans.applications import build_application_fix
-from sloth.fleet.plans.part import refuse_change
+from sloth.fleet.plans.planned_change import refuse_change
 from sloth.fleet.scope import Scope
 from sloth.model.change import RunOperation
-from sloth.web.buttons import ButtonPlan, plan_button_action
-from sloth.web.depends import CallerDep, ScopeDep, ServerDep
-from sloth.web.failures import Refusal
+from sloth.web.action_buttons import ButtonPlan, plan_button_action
+from sloth.web.error_responses import Refusal
 from sloth.web.graphs.model import Graphs, Span
-from sloth.web.graphs.subjects import graph_application
+from sloth.web.graphs.resource_graphs import graph_application
 from sloth.web.objects.application import describe_application
-from sloth.web.objects.settings import ApplicationSettings, read_settings
-from sloth.web.overview.sources import SourcesDep
+from sloth.web.objects.application_settings import ApplicationSettings, read_settings
+from sloth.web.overview.data_sources import SourcesDep
+from sloth.web.route_dependencies import CallerDep, ScopeDep, ServerDep
 from sloth.web.routes.applications import ApplicationDep, SiteDep
-from sloth.web.runs import offers
+from sloth.web.runs import operation_choices
 from sloth.web.runs.access import authorize, require_record
-from sloth.web.runs.simulated import read_demo_record
+from sloth.web.runs.demo_launcher import read_demo_record
 from sloth.web.server import Server
 
 router = APIRouter(prefix="/clusters/{cluster}/applications/{name}", tags=["applications"])
@@ -43,7 +43,7 @@ class ApplicationData(BaseModel):
     """The backups and times to which an application's data can be restored."""
 
     backups: list[ApplicationBackup] = Field(description="Newest first.")
-    ranges: list[offers.RecoveryRange] = Field(description="Oldest first.")
+    ranges: list[operation_choices.RecoveryRange] = Field(description="Oldest first.")
 
 
 class Restore(BaseModel):
@@ -84,12 +84,12 @@ async def get_application_data(server: ServerDep, caller: CallerDep, scope: Scop
     claims = [*application.claims, *application.shared_claims]
     if server.demo and cluster.is_demo:
         record = await read_demo_record(server.clusters)
-        stored = [offers.StoredBackup(**each) for each in record["backups"]]
-        ranges = [offers.RecoveryRange(**each) for each in record["ranges"]]
+        stored = [operation_choices.StoredBackup(**each) for each in record["backups"]]
+        ranges = [operation_choices.RecoveryRange(**each) for each in record["ranges"]]
     else:
         require_record(cluster)
-        stored, _, _ = await to_thread(offers.read_backups, options, cluster.name)
-        ranges = await to_thread(offers.read_recovery_ranges, options, cluster.name)
+        stored, _, _ = await to_thread(operation_choices.read_backups, options, cluster.name)
+        ranges = await to_thread(operation_choices.read_recovery_ranges, options, cluster.name)
     backups = [_describe_backup(each, claims) for each in stored]
     return ApplicationData(
         backups=[each for each in backups if each.claims or each.problem],
@@ -104,7 +104,7 @@ async def plan_application_restore(server: ServerDep, scope: ScopeDep, found: Ap
     return await _plan_application_change(server, scope, found.name, found.namespace, operation)
 
 
-def _describe_backup(backup: offers.StoredBackup, claims: list[str]) -> ApplicationBackup:
+def _describe_backup(backup: operation_choices.StoredBackup, claims: list[str]) -> ApplicationBackup:
     problems = [f"{claim} was not copied" for claim in claims if claim in backup.missing_volumes]
     problems += [f"the backup of {claim} is damaged" for claim in claims if claim in backup.damaged_volumes]
     good = [] if backup.problem else [claim for claim in claims if claim in backup.volumes]

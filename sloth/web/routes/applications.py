@@ -12,9 +12,8 @@ from sloth.errors import flat
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import is_sick
-from sloth.web.depends import Page, PagingDep, ScopeDep
-from sloth.web.failures import Refusal
+from sloth.kube.workloads.object_health import is_sick
+from sloth.web.error_responses import Refusal
 from sloth.web.objects.application import (
     ObjectsByKind,
     RunningApplication,
@@ -26,10 +25,11 @@ from sloth.web.objects.application import (
     read_application,
     read_application_objects,
 )
-from sloth.web.overview.addresses import Address
-from sloth.web.overview.sources import Sources, SourcesDep
-from sloth.web.overview.verdicts import read_verdicts
-from sloth.web.reach import list_own_namespaces
+from sloth.web.overview.application_health import read_verdicts
+from sloth.web.overview.data_sources import Sources, SourcesDep
+from sloth.web.overview.published_addresses import Address
+from sloth.web.route_dependencies import Page, PagingDep, ScopeDep
+from sloth.web.user_namespaces import list_own_namespaces
 
 router = APIRouter(prefix="/clusters/{cluster}/applications", tags=["applications"])
 

@@ -14,11 +14,11 @@ from pydantic import BaseModel, Field
 from sloth.assistant.answer import Answer
 from sloth.assistant.conversation import MAX_QUESTION_LENGTH, Memory, Use, answer_question
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.questions import start_at_target, start_survey
 from sloth.assistant.diagnosis.report import Report
-from sloth.assistant.diagnosis.tree import investigate
-from sloth.assistant.diagnosis.wording import MOST_SHOWN, format_headline
-from sloth.assistant.names import Target
+from sloth.assistant.diagnosis.report_format import MOST_SHOWN, format_headline
+from sloth.assistant.diagnosis.root_causes import investigate
+from sloth.assistant.diagnosis.starting_points import start_at_target, start_survey
+from sloth.assistant.object_lookup import Target
 from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import propose
@@ -26,10 +26,10 @@ from sloth.fleet.scope import Scope
 from sloth.fleet.timeline import Reference
 from sloth.health.applications.verdict import Verdict
 from sloth.terminal.json_view import get_error_data
-from sloth.web.depends import CallerDep, ScopeDep, limit_rate
-from sloth.web.failures import serialize_error
+from sloth.web.error_responses import serialize_error
 from sloth.web.findings import ShownFinding, convert_cause, link_finding_objects, locate_subject
-from sloth.web.overview.sources import SourcesDep
+from sloth.web.overview.data_sources import SourcesDep
+from sloth.web.route_dependencies import CallerDep, ScopeDep, limit_rate
 from sloth.web.routes.watches import EventStream, encode_event
 
 router = APIRouter(prefix="/clusters/{cluster}/ask", tags=["assistant"])

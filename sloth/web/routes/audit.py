@@ -15,11 +15,11 @@ from typing import Annotated, Any
 from fastapi import APIRouter, Depends, FastAPI, Query, Request
 from pydantic import BaseModel, Field, ValidationError
 
-from sloth.files.durable import explain_read_errors
+from sloth.files.atomic_write import explain_read_errors
 from sloth.files.paths import data_dir
 from sloth.kube.audit.reading import is_about, is_by, name_action, read_newest, verify
-from sloth.web import rights
-from sloth.web.depends import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
+from sloth.web import permissions
+from sloth.web.route_dependencies import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
 
 
 @asynccontextmanager
@@ -112,7 +112,7 @@ async def list_audit_entries(
 ) -> AuditPage:
     """List the changes that were made to a cluster through this server, or by sloth commands on the server's machine."""
     paging.cut(())  # checks the token, which is the number of a line here: new entries do not shift the pages
-    own_only = not await rights.is_allowed(caller, client, "list", "audit")
+    own_only = not await permissions.is_allowed(caller, client, "list", "audit")
     folder, connection = data_dir(server.clusters.options.state_dir) / "audit", client.connection
 
     def is_visible(entry: dict[str, Any]) -> bool:

@@ -15,9 +15,9 @@ from sloth.fleet.changes.undo import Undo
 from sloth.fleet.changes.upload import Upload
 from sloth.fleet.scope import Scope
 from sloth.runtime.spec import data_root
-from sloth.web.depends import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
 from sloth.web.objects.target import MANIFEST_BODY, DryRun, TargetDep
 from sloth.web.plans import Plan, Planner
+from sloth.web.route_dependencies import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["changes"])
 Force = Annotated[bool, Query(description="Apply the change even if the plan has a `force_reason`, such as a field conflict.")]

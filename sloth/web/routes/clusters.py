@@ -13,16 +13,16 @@ from fastapi import APIRouter, FastAPI, Query, Request
 from pydantic import BaseModel, ConfigDict, Field
 
 from sloth.errors import SlothError
-from sloth.fleet import ClusterInfo, ClusterManager, NodeHealth, pasted
-from sloth.fleet.sources import Source
+from sloth.fleet import ClusterInfo, ClusterManager, NodeHealth, pasted_connection
+from sloth.fleet.cluster_sources import Source
 from sloth.kube import Connection
 from sloth.model.options import Options
 from sloth.runtime.spec import state_of
-from sloth.web import rights
+from sloth.web import permissions
+from sloth.web.background_checks import PendingChecks
 from sloth.web.callers import Caller
-from sloth.web.depends import CallerDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.failures import Problem, Refusal, serialize_error
-from sloth.web.pending import PendingChecks
+from sloth.web.error_responses import Problem, Refusal, serialize_error
+from sloth.web.route_dependencies import CallerDep, ClusterDep, Page, PagingDep, ServerDep
 
 _CHECK_TIMEOUT = 5  # for one cluster to answer
 _LONGEST_TEXT = 1 << 18
@@ -122,7 +122,7 @@ async def _check_cluster(clusters: ClusterManager, caller: Caller, cluster: Clus
     if cluster.source == "record" and (caller.actor.is_owner or not health.error):
         with suppress(SlothError):  # a record that cannot be read is the health's problem, too
             async with clusters.open(cluster.name, caller.actor) as client:
-                if await rights.is_allowed(caller, client, "get", "clusters"):
+                if await permissions.is_allowed(caller, client, "get", "clusters"):
                     facts = await asyncio.to_thread(_read_record_facts, clusters.options, cluster.name_in_source)
     return ClusterState(
         **_describe_cluster(cluster).model_dump(),
@@ -143,9 +143,9 @@ async def add_cluster(server: ServerDep, caller: CallerDep, body: NewConnection)
     if bool(body.kubeconfig) == bool(body.server or body.token or body.ca):
         raise Refusal(422, "web/invalid-request", "give either an address and a token, or a kubeconfig", hint="see /api/docs")
     if body.kubeconfig:
-        connection = await asyncio.to_thread(pasted.parse_pasted_kubeconfig, body.kubeconfig, body.context)
+        connection = await asyncio.to_thread(pasted_connection.parse_pasted_kubeconfig, body.kubeconfig, body.context)
     else:
-        connection = pasted.build_token_connection(body.server, body.token, body.ca)
+        connection = pasted_connection.build_token_connection(body.server, body.token, body.ca)
     if body.check:
         await _try_connection(server.clusters.options, body.name, connection)
     return _describe_cluster(await server.clusters.store(body.name, connection))

@@ -17,16 +17,16 @@ from sloth.fleet.changes.upload import Upload
 from sloth.fleet.plans.propose import load_plan_and_fix
 from sloth.fleet.scope import Scope
 from sloth.fleet.spec_source import choose_spec_source
-from sloth.gitops.documents import build_unwritable_error
-from sloth.gitops.mend_files import EditObject, FileChange, RewriteSpec
+from sloth.gitops.manifest_editing import build_unwritable_error
 from sloth.gitops.proposal import Proposal, propose_files
+from sloth.gitops.write_changes import EditObject, FileChange, RewriteSpec
 from sloth.kube.applying.plan import build_inventory_entry
 from sloth.model.change import ApplyManifests, RunOperation
 from sloth.model.drift import Drifted
-from sloth.runtime.git_objects import format_object_name
+from sloth.runtime.git_manifest_diff import format_object_name
 from sloth.runtime.git_source import has_repository
-from sloth.web.depends import CallerDep, ClusterDep, ScopeDep, ServerDep
-from sloth.web.failures import Refusal
+from sloth.web.error_responses import Refusal
+from sloth.web.route_dependencies import CallerDep, ClusterDep, ScopeDep, ServerDep
 from sloth.web.routes.changes import PlannerDep
 from sloth.web.runs.access import open_run, require_record
 from sloth.web.runs.edited_spec import load_edit

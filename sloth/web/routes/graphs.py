@@ -7,9 +7,9 @@ from typing import Annotated
 from fastapi import APIRouter, Query
 
 from sloth.web.graphs.model import Graphs, Span
-from sloth.web.graphs.subjects import graph_cluster, graph_object
+from sloth.web.graphs.resource_graphs import graph_cluster, graph_object
 from sloth.web.objects.target import TargetDep
-from sloth.web.overview.sources import SourcesDep
+from sloth.web.overview.data_sources import SourcesDep
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["overview"])
 

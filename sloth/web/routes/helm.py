@@ -12,15 +12,15 @@ from fastapi import APIRouter, Path, Query
 from fastapi.responses import PlainTextResponse
 from pydantic import BaseModel
 
-from sloth.catalogue.helm_storage import parse_manifest_objects
-from sloth.files.yaml_text import format_editable_yaml
+from sloth.addon_manager.helm_storage import parse_manifest_objects
+from sloth.files.yaml_writer import format_editable_yaml
 from sloth.fleet.helm.releases import HelmRevision, list_releases, mask_values, read_history, read_revision
 from sloth.fleet.helm.rollback import Rollback
 from sloth.kube import EVERYWHERE
 from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.applying.redact_secrets import HIDDEN
-from sloth.web.depends import ClientDep, Page, PagingDep
 from sloth.web.plans import Plan
+from sloth.web.route_dependencies import ClientDep, Page, PagingDep
 from sloth.web.routes.changes import PlannerDep
 
 router = APIRouter(prefix="/clusters/{cluster}/helm", tags=["objects"])

@@ -11,7 +11,7 @@ from fastapi.responses import PlainTextResponse
 from pydantic import BaseModel, Field
 
 from sloth.files.yaml_nodes import Budget, Mark, TooLarge
-from sloth.files.yaml_text import format_editable_yaml
+from sloth.files.yaml_writer import format_editable_yaml
 from sloth.fleet.changes.manifests import check_path_segments, read_manifest, strip_managed_fields
 from sloth.kube.api import PATCHES, PatchKind, Propagation, Select
 from sloth.kube.applying.redact_secrets import mask_secret_values
@@ -19,10 +19,10 @@ from sloth.kube.losses import Loss, find_losses
 from sloth.kube.losses.scaling import simulate_scaling
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import JSON, Object, dumps
-from sloth.web.depends import Page, PagingDep
-from sloth.web.failures import Refusal
-from sloth.web.objects.losses import warn_of_losses
+from sloth.web.error_responses import Refusal
+from sloth.web.objects.loss_warnings import warn_of_losses
 from sloth.web.objects.target import MANIFEST_BODY, DryRun, Kind, Namespace, TargetDep, WarningClientDep
+from sloth.web.route_dependencies import Page, PagingDep
 
 router = APIRouter(prefix="/clusters/{cluster}/objects/{kind}", tags=["objects"])
 _PATCH_KINDS: tuple[PatchKind, ...] = ("strategic", "merge", "json")

@@ -7,15 +7,15 @@ from asyncio import to_thread
 from fastapi import APIRouter
 from pydantic import Field
 
-from sloth.web.depends import CallerDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.runs import offers
+from sloth.web.route_dependencies import CallerDep, ClusterDep, Page, PagingDep, ServerDep
+from sloth.web.runs import operation_choices
 from sloth.web.runs.access import authorize, require_record
-from sloth.web.runs.simulated import read_demo_record
+from sloth.web.runs.demo_launcher import read_demo_record
 
 router = APIRouter(tags=["runs"], prefix="/clusters/{cluster}")
 
 
-class BackupPage(Page[offers.StoredBackup]):
+class BackupPage(Page[operation_choices.StoredBackup]):
     """Backups, where they are stored, and the spec's schedule."""
 
     place: str
@@ -31,32 +31,34 @@ async def list_backups(server: ServerDep, caller: CallerDep, cluster: ClusterDep
         record = await read_demo_record(server.clusters)
         return BackupPage(**dict(paging.cut(record["backups"])), place="a simulated bucket", schedule="daily")
     require_record(cluster)
-    backups, location, spec = await to_thread(offers.read_backups, server.clusters.options, cluster.name)
+    backups, location, spec = await to_thread(operation_choices.read_backups, server.clusters.options, cluster.name)
     stops = [claim for hook in spec.volumes.hooks if hook.stop for claim in hook.claims]
     return BackupPage(**dict(paging.cut(backups)), place=location, schedule=spec.schedule, stops=stops)
 
 
 @router.get("/addons")
-async def list_addons(server: ServerDep, caller: CallerDep, cluster: ClusterDep, paging: PagingDep) -> Page[offers.AddonOffer]:
+async def list_addons(
+    server: ServerDep, caller: CallerDep, cluster: ClusterDep, paging: PagingDep
+) -> Page[operation_choices.AddonOffer]:
     """The catalogue and the spec's other addons, with their state in this cluster."""
     await authorize(server, caller, cluster.name, "list", "addons")
     require_record(cluster)
-    return paging.cut(await to_thread(offers.read_addons, server.clusters.options, cluster.name))
+    return paging.cut(await to_thread(operation_choices.read_addons, server.clusters.options, cluster.name))
 
 
 @router.get("/upgrade")
-async def get_upgrade(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> offers.UpgradeOffer:
+async def get_upgrade(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> operation_choices.UpgradeOffer:
     """The cluster's version of Kubernetes, and those that it can be upgraded to."""
     await authorize(server, caller, cluster.name, "get", "upgrades")
     if server.demo and cluster.is_demo:
-        return offers.UpgradeOffer(**await read_demo_record(server.clusters), distribution="kubeadm", spec_needs="")
+        return operation_choices.UpgradeOffer(**await read_demo_record(server.clusters), distribution="kubeadm", spec_needs="")
     require_record(cluster)
-    return await to_thread(offers.read_upgrade_options, server.clusters.options, cluster.name)
+    return await to_thread(operation_choices.read_upgrade_options, server.clusters.options, cluster.name)
 
 
 @router.get("/spec")
-async def get_spec_state(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> offers.SpecState:
+async def get_spec_state(server: ServerDep, caller: CallerDep, cluster: ClusterDep) -> operation_choices.SpecState:
     """Where the spec's files are, which fields are edited but not applied, and its pools. It has no values of the spec."""
     await authorize(server, caller, cluster.name, "list", "runs")
     require_record(cluster)
-    return await to_thread(offers.read_spec_state, server.clusters.options, cluster.name)
+    return await to_thread(operation_choices.read_spec_state, server.clusters.options, cluster.name)

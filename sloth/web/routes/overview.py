@@ -11,13 +11,13 @@ from fastapi import APIRouter, FastAPI, Query
 
 from sloth.fleet.timeline import Change
 from sloth.health.probe import Probe
-from sloth.web.depends import Page, PagingDep
+from sloth.web.overview.application_health import add_cluster_to_hints
+from sloth.web.overview.data_sources import Caches, SourcesDep
 from sloth.web.overview.nodes import Mesh, NodeRow, list_node_rows
-from sloth.web.overview.sources import Caches, SourcesDep
 from sloth.web.overview.summary import Overview, build_overview
 from sloth.web.overview.timeline import list_changes
 from sloth.web.overview.usage import Usage, describe_usage, sample_usage
-from sloth.web.overview.verdicts import add_cluster_to_hints
+from sloth.web.route_dependencies import Page, PagingDep
 
 _Namespace = Annotated[
     str,

@@ -13,9 +13,9 @@ from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.rollout_status import Progress, progress
 from sloth.kube.workloads.view import images, part
-from sloth.web.depends import Page, PagingDep
-from sloth.web.objects.losses import warn_of_losses
+from sloth.web.objects.loss_warnings import warn_of_losses
 from sloth.web.objects.target import DryRun, TargetDep
+from sloth.web.route_dependencies import Page, PagingDep
 
 router = APIRouter(prefix="/clusters/{cluster}/objects/{kind}/{name}/rollout", tags=["rollouts"])
 

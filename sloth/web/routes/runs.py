@@ -16,14 +16,14 @@ from sloth.fleet.scope import open_scope
 from sloth.kube.audit.auditor import person
 from sloth.model.event import Event
 from sloth.web.callers import Caller
-from sloth.web.depends import CallerDep, ClusterDep, Page, PagingDep, ServerDep
+from sloth.web.route_dependencies import CallerDep, ClusterDep, Page, PagingDep, ServerDep
 from sloth.web.runs.access import RunDetail, authorize, open_run, read_run_detail, require_record
-from sloth.web.runs.board import parse_event_line
 from sloth.web.runs.continuation import choose_continuation, describe_repetition
-from sloth.web.runs.folder import RunFolder, Start
+from sloth.web.runs.demo_launcher import DemoLauncher
 from sloth.web.runs.launcher import Launcher, get_question_request
+from sloth.web.runs.progress_board import parse_event_line
 from sloth.web.runs.requests import RunRequest, get_required_permission, parse_request
-from sloth.web.runs.simulated import DemoLauncher
+from sloth.web.runs.run_files import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run
 from sloth.web.server import Server
 

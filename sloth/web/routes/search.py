@@ -9,10 +9,10 @@ from typing import Annotated
 from fastapi import APIRouter, FastAPI, Query, Request
 from pydantic import BaseModel, Field
 
-from sloth.web.depends import CallerDep, ClientDep, ClusterDep
+from sloth.web.route_dependencies import CallerDep, ClientDep, ClusterDep
 from sloth.web.search.index import Indexes
 from sloth.web.search.ranking import is_exact_kind_name, split_words
-from sloth.web.tables.usage import NAMESPACES
+from sloth.web.tables.pod_usage import NAMESPACES
 
 
 @asynccontextmanager

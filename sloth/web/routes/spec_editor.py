@@ -7,10 +7,10 @@ from asyncio import to_thread
 from fastapi import APIRouter, Depends
 from pydantic import BaseModel, Field
 
-from sloth.fleet.plans.spec_text import FileText, list_diff_lines, list_editable_files, prepare_edit, read_files_for_editor
+from sloth.fleet.plans.spec_editor import FileText, list_diff_lines, list_editable_files, prepare_edit, read_files_for_editor
 from sloth.fleet.spec_source import choose_spec_source
-from sloth.web.depends import CallerDep, ClusterDep, ServerDep
 from sloth.web.read_only import build_read_only_error
+from sloth.web.route_dependencies import CallerDep, ClusterDep, ServerDep
 from sloth.web.routes.runs import LauncherDep, UserDep
 from sloth.web.runs.access import authorize, require_record
 from sloth.web.runs.store import Run

@@ -6,9 +6,9 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 
 from sloth.web.callers import Caller
-from sloth.web.depends import CallerDep, Page, PagingDep, ServerDep
-from sloth.web.failures import Refusal
+from sloth.web.error_responses import Refusal
 from sloth.web.login.tokens import DEFAULT_LIFETIME, LONGEST_LABEL, LONGEST_LIFETIME, NewToken, Token
+from sloth.web.route_dependencies import CallerDep, Page, PagingDep, ServerDep
 
 router = APIRouter(tags=["session"])
 

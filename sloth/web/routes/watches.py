@@ -20,9 +20,9 @@ from sloth.kube.api import PAGE, Page, Select
 from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.watch import Watch
 from sloth.kube.wire import Object
-from sloth.web import watching
-from sloth.web.depends import CallerDep, ClientDep
-from sloth.web.failures import Refusal, serialize_error
+from sloth.web import short_watches
+from sloth.web.error_responses import Refusal, serialize_error
+from sloth.web.route_dependencies import CallerDep, ClientDep
 
 MAX_WATCHES = 16  # for each user
 
@@ -44,7 +44,8 @@ class EventStream(StreamingResponse):
 @dataclass(frozen=True)
 class _WatchOptions:
     namespace: Annotated[
-        str | None, Query(pattern=watching.NAMESPACE, description="`*` for all namespaces. Default: the connection's namespace.")
+        str | None,
+        Query(pattern=short_watches.NAMESPACE, description="`*` for all namespaces. Default: the connection's namespace."),
     ] = None
     labels: Annotated[str, Query(max_length=4096, description="A label selector, such as `app=web,tier!=db`.")] = ""
     fields: Annotated[str, Query(max_length=4096, description="A field selector, such as `status.phase=Running`.")] = ""
@@ -134,7 +135,7 @@ async def _stream_watch_events(
         latest = (await read_page(limit=1)).version if quiet else version
         watch, start = Watch(resource, namespace, wanted.select), clock()
         watch.version = version
-        async with aclosing(watching.run_short_watch(client, watch, end=end)) as batches:
+        async with aclosing(short_watches.run_short_watch(client, watch, end=end)) as batches:
             async for events in batches:
                 if not events:
                     yield f":\nid: {watch.version}\n\n".encode()  # keeps proxies awake, and the place to resume at recent
@@ -146,14 +147,14 @@ async def _stream_watch_events(
                     yield encode_event(
                         event.type, mask_secret_values(event.object), event.object["metadata"].get("resourceVersion")
                     )
-        quiet = watch.version == version and clock() - start > watching.WATCH_SECONDS / 2
+        quiet = watch.version == version and clock() - start > short_watches.WATCH_SECONDS / 2
         version = latest if quiet else watch.version
         if clock() >= end:
             return
 
 
 async def _read_page(client: AsyncClient, kind: Resource, namespace: str, select: Select, *, limit: int, token: str = "") -> Page:
-    async with watching.limit_time(watching.LIST_TIMEOUT):
+    async with short_watches.limit_time(short_watches.LIST_TIMEOUT):
         return await client.page(kind, namespace, select=select, token=token, limit=limit)
 
 

@@ -10,11 +10,11 @@ from pydantic import Field
 from sloth.fleet import ClusterInfo
 from sloth.fleet.preview import PlanView, build_plan_view
 from sloth.model.flags import allows_data_loss
-from sloth.web import rights
+from sloth.web import permissions
 from sloth.web.callers import Caller
-from sloth.web.failures import Refusal
+from sloth.web.error_responses import Refusal
 from sloth.web.runs.continuation import find_follow_up
-from sloth.web.runs.folder import RunFolder, Start
+from sloth.web.runs.run_files import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run
 from sloth.web.server import Server
 
@@ -36,14 +36,14 @@ class RunDetail(Run):
     asks_with_losses: bool = Field(description="Its question names lost data, so its confirmation needs `lose_volumes`.")
 
 
-async def authorize(server: Server, caller: Caller, cluster: str, verb: rights.Verb, subject: rights.Subject) -> None:
+async def authorize(server: Server, caller: Caller, cluster: str, verb: permissions.Verb, subject: permissions.Subject) -> None:
     """Require the permission `verb` on `subject`. The owner needs no client, because the cluster may be down or not exist yet.
 
     Raises SlothError.
     """
     if not caller.actor.is_owner:
         async with server.clusters.open(cluster, caller.actor) as client:
-            await rights.require_permission(caller, client, verb, subject)
+            await permissions.require_permission(caller, client, verb, subject)
 
 
 def require_record(cluster: ClusterInfo) -> None:

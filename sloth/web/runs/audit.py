@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from sloth.kube.audit.own_changes import append_entry, describe_change, describe_result
-from sloth.web.runs.folder import RunFolder, Start
+from sloth.kube.audit.non_api_changes import append_entry, describe_change, describe_result
+from sloth.web.runs.run_files import RunFolder, Start
 
 
 def log_run_start(log: Path, run: str, start: Start) -> None:

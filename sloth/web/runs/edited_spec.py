@@ -5,12 +5,12 @@ from __future__ import annotations
 import msgspec
 
 from sloth.config.edit import Edit
-from sloth.files.durable import create_file
-from sloth.files.prepared_types import prepare
-from sloth.fleet.plans.spec_text import FileText, prepare_edit
+from sloth.files.atomic_write import create_file
+from sloth.files.msgspec_types import prepare
+from sloth.fleet.plans.spec_editor import FileText, prepare_edit
 from sloth.fleet.spec_source import Source
-from sloth.web.failures import Refusal
-from sloth.web.runs.folder import RunFolder
+from sloth.web.error_responses import Refusal
+from sloth.web.runs.run_files import RunFolder
 
 _TYPED = "edit.json"  # with placeholders
 

@@ -19,14 +19,14 @@ from msgspec.structs import replace
 
 from sloth.cluster.spec_file import DRAFT
 from sloth.errors import StateError, UsageError
-from sloth.files.durable import create_file, explain_write_errors
+from sloth.files.atomic_write import create_file, explain_write_errors
 from sloth.fleet.plans import commands
 from sloth.fleet.plans.operations import LOSS_CODES, Request
-from sloth.fleet.plans.part import Command
 from sloth.fleet.plans.plan import Plan
-from sloth.fleet.plans.shown import list_shown_losses
+from sloth.fleet.plans.planned_change import Command
+from sloth.fleet.plans.shown_losses import list_shown_losses
+from sloth.fleet.plans.spec_editor import FileText, prepare_edit
 from sloth.fleet.plans.spec_edits import compute_pool_count, list_machine_keys, open_spec_source, plan_spec_edit
-from sloth.fleet.plans.spec_text import FileText, prepare_edit
 from sloth.fleet.plans.store import Origin, PlanStore, StoredPlan
 from sloth.fleet.preview import REPETITION
 from sloth.fleet.spec_source import Source, list_unapplied_edits, render_overlay, write_spec_edit
@@ -34,13 +34,13 @@ from sloth.model.flags import allows_data_loss
 from sloth.model.options import Options
 from sloth.model.user import digest_question
 from sloth.runtime.spec import data_root
-from sloth.runtime.spec_place import SpecLocation, remember_spec_location
-from sloth.web.failures import Refusal
+from sloth.runtime.spec_location import SpecLocation, remember_spec_location
+from sloth.web.error_responses import Refusal
 from sloth.web.runs.audit import log_run_start, log_run_stop
 from sloth.web.runs.edited_spec import load_edit, refuse_if_managed_by_git, save_edit
-from sloth.web.runs.folder import RunFolder, Start
 from sloth.web.runs.new_spec import check_spec, choose_spec_path, create_spec_file
 from sloth.web.runs.requests import parse_request
+from sloth.web.runs.run_files import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run
 
 MAX_RUNNING = 8

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 from msgspec.inspect import IntType, ListType, StrType, Type, type_info
 from pydantic import BaseModel, ConfigDict, Field, StringConstraints, create_model
 
+from sloth.fleet.access_review import Subject
 from sloth.fleet.plans.operations import OPERATIONS, Operation, Parameter, Request
-from sloth.fleet.review import Subject
 
 # Generated clients know these names from the API's schema. Other verbs give their own: `CertsRotate`.
 _SCHEMA_NAMES = {

@@ -19,8 +19,8 @@ from pydantic import BaseModel, Field
 from sloth.errors import InternalError, Interrupted, SlothError
 from sloth.files.folders import private
 from sloth.fleet.plans.operations import OPERATIONS
-from sloth.web.failures import Problem, Refusal
-from sloth.web.runs.folder import CONFIRMATION_CODES, End, RunFolder, Start
+from sloth.web.error_responses import Problem, Refusal
+from sloth.web.runs.run_files import CONFIRMATION_CODES, End, RunFolder, Start
 
 State = Literal["running", "planned", "asking", "succeeded", "failed", "stopped", "killed"]
 KEPT_RUNS, KEPT_PREVIEWS = 100, 20  # of each cluster

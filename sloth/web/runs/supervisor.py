@@ -13,7 +13,7 @@ from pathlib import Path
 
 from sloth.files.paths import data_dir
 from sloth.web.runs.audit import log_run_end
-from sloth.web.runs.folder import RunFolder
+from sloth.web.runs.run_files import RunFolder
 
 
 def supervise(folder: RunFolder, lock: int, command: list[str]) -> None:

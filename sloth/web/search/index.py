@@ -15,9 +15,9 @@ from sloth.fleet import Actor, ClusterManager
 from sloth.kube import AsyncClient, Resource
 from sloth.kube.resource import select_preferred_versions
 from sloth.kube.tasks import together
-from sloth.web import watching
+from sloth.web import short_watches
+from sloth.web.search.name_reader import Listing, find_namespaced_listings, may_list, read_object_names
 from sloth.web.search.ranking import Match, NameIndex, find_kinds, rank_kind
-from sloth.web.search.reading import Listing, find_namespaced_listings, may_list, read_object_names
 
 REFRESH_SECONDS = 20.0  # seconds after which a search has the names read again
 LINGER = 900.0  # seconds that an index outlives its last search
@@ -73,7 +73,7 @@ class Index:
 
     async def _recheck_permission(self, client: AsyncClient, listing: Listing) -> None:
         entry = self._entries.get(listing)
-        if entry is None or time.monotonic() - entry.allowed_at < watching.WATCH_SECONDS:
+        if entry is None or time.monotonic() - entry.allowed_at < short_watches.WATCH_SECONDS:
             return
         if await may_list(client, listing):
             entry.allowed_at = time.monotonic()
@@ -92,7 +92,7 @@ class Index:
             self._read_at = time.monotonic()
 
     async def _read_all_listings(self, client: AsyncClient, unread: list[str]) -> None:
-        async with watching.limit_time(watching.LIST_TIMEOUT):
+        async with short_watches.limit_time(short_watches.LIST_TIMEOUT):
             resources = select_preferred_versions(await client.resources())
         listings = [Listing(each) for each in sorted(resources, key=rank_kind) if "list" in each.verbs]
         allowed = await together([partial(self._read_listing, client, listing, unread) for listing in listings])

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 from fastapi import WebSocket, WebSocketDisconnect
 
-from sloth.files.prepared_types import prepare
-from sloth.web.failures import Refusal
+from sloth.files.msgspec_types import prepare
+from sloth.web.error_responses import Refusal
 from sloth.web.streams.race import run_until_first_done
 
 if TYPE_CHECKING:

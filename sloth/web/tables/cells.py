@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import Literal, NamedTuple
 
 from sloth.kube.workloads.events import get_last_seen_time
+from sloth.kube.workloads.object_health import list_sidecars
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import list_sidecars
 from sloth.kube.workloads.view import Map, number, part, parts, text
 from sloth.kube.workloads.views import CronJob, Node, PersistentVolume, Service
 

@@ -15,10 +15,10 @@ from sloth.kube import ApiError, AsyncClient, Resource
 from sloth.kube.api import PAGE, Select, parse_list_page
 from sloth.kube.watch import Watch
 from sloth.kube.wire import Object, Request, loads, ok
+from sloth.kube.workloads.object_health import RESTARTING, summarize_state
 from sloth.kube.workloads.owners import WORKLOADS, find_workload, format_key
-from sloth.kube.workloads.verdict import RESTARTING, summarize_state
-from sloth.web import watching
-from sloth.web.failures import Refusal, serialize_error
+from sloth.web import short_watches
+from sloth.web.error_responses import Refusal, serialize_error
 from sloth.web.tables.layout import Column, Layout, Row, is_restarting, mark_restarting
 
 MAX_ROWS = 200_000
@@ -112,19 +112,19 @@ class RowInformer:
             if status == 403 and self.lost and self._refusals < MAX_REFUSALS_AFTER_OUTAGE:
                 self._refusals += 1  # a starting API server refuses everybody until it has read its roles
             elif status != 410:
-                if not watching.is_temporary_error(error):
+                if not short_watches.is_temporary_error(error):
                     raise
                 self.lost = error
                 self._refusals = 0
                 self._wake_readers()
             self._failures += 1
-            await asyncio.sleep(watching.RETRY_SECONDS * min(self._failures, _MOST_PAUSES))
+            await asyncio.sleep(short_watches.RETRY_SECONDS * min(self._failures, _MOST_PAUSES))
 
     async def _list(self, client: AsyncClient) -> None:
         layout, token, seen = self.layout, "", set[str]()
         while True:
             request = Request("GET", self._resource.path(self._namespace), (*self._select.query(PAGE, token), *layout.query))
-            async with watching.limit_time(watching.LIST_TIMEOUT):
+            async with short_watches.limit_time(short_watches.LIST_TIMEOUT):
                 answer = await client.send(request.with_headers({"Accept": layout.accept}))
             page = parse_list_page(loads(ok(answer, request).body, layout.decoder))
             for document in [page.document] if "rows" in page.document else page.items:
@@ -141,7 +141,7 @@ class RowInformer:
         watch, columns = Watch(self._resource, self._namespace, self._select), self.layout.columns
         watch.version = self._version
         try:
-            async with aclosing(watching.run_short_watch(client, watch, self.layout.accept, self.layout.query)) as batches:
+            async with aclosing(short_watches.run_short_watch(client, watch, self.layout.accept, self.layout.query)) as batches:
                 async for events in batches:
                     self.polled = False
                     for event in events:

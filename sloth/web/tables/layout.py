@@ -17,7 +17,7 @@ import msgspec
 from sloth.kube import Resource
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import JSON, TABLE, Object
-from sloth.kube.workloads.verdict import RESTARTING, summarize_state
+from sloth.kube.workloads.object_health import RESTARTING, summarize_state
 from sloth.kube.workloads.view import Map, part, parts
 from sloth.web.tables.cells import FIELDS, Cell, Form, parse_unix_time
 

@@ -1,3 +1,3 @@
 """Applications in a toy cluster, mostly with the real API server."""
 
-COVERS = ("sloth/catalogue", "sloth/applications", "addons")
+COVERS = ("sloth/addon_manager", "sloth/applications", "addons")

@@ -3,7 +3,7 @@
 import json
 import secrets
 
-from sloth.catalogue.folder import TEMPLATES, read_template
+from sloth.addon_manager.definition import TEMPLATES, read_template
 from sloth.cluster.up_action import bring_up
 from tests.applications.kube.rollouts import RolloutRunner
 

@@ -2,7 +2,7 @@
 
 import re
 
-from sloth.applications.app import render_entry
+from sloth.applications.render import render_entry
 from sloth.model.spec import AddonSpec
 
 

@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
-from sloth.applications.journal import read_journal
+from sloth.applications.deploy_journal import read_journal
 from sloth.cli.app.credentials import _list_control_plane_hosts
 from sloth.cli.main import app as command
 from sloth.cluster.plan_action import show_plan
@@ -18,8 +18,8 @@ from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.audit.reading import entries
 from sloth.kube.kubeconfig import Overrides, load
-from sloth.operations.addons.action_upgrade import show_history
 from sloth.operations.addons.app_actions import roll_back_app
+from sloth.operations.addons.version_actions import show_history
 from tests.applications.kube.test_deploys import deploy, read_images
 from tests.kube.addons.test_verbs import up
 
@@ -71,7 +71,7 @@ def test_credential_deploys_rolls_back_and_restarts_and_up_keeps_the_result(app,
 def test_yes_does_not_delete_files_that_no_volume_keeps(app, kubeconfig, monkeypatch, has_state):
     access = ("--yes", *(("--state-dir", app.world.options.state_dir) if has_state else ("--kubeconfig", kubeconfig)))
     is_written = {"/var/cache/nginx": True, "/var/logbook": False}
-    monkeypatch.setattr("sloth.applications.losses.find_unpersisted_volumes", lambda *_: is_written)
+    monkeypatch.setattr("sloth.applications.deploy_losses.find_unpersisted_volumes", lambda *_: is_written)
     sloth("deploy", "shop:2", *access)
     is_written["/var/logbook"] = True
     for words in (("deploy", "shop:3", *access), ("rollback", *access), ("restart", *access[1:])):

@@ -9,7 +9,11 @@ from sloth.applications.network_policy import read_caller_namespaces, render_pol
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.spec import AddonSpec
 
-COVERS = ("sloth/applications/calls.py", "sloth/manifests/entry_calls.py", "sloth/applications/network_policy.py")
+COVERS = (
+    "sloth/applications/service_references.py",
+    "sloth/manifests/service_references.py",
+    "sloth/applications/network_policy.py",
+)
 POLICY = render_policy("redis", "shop", {"app": "redis"}, [], value="allowFrom")
 URL = "redis://:password@redis.shop:6379"
 

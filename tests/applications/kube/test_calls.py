@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.addon_manager.source import AppSecrets
 from sloth.applications.network_policy import list_allowed_namespaces
-from sloth.catalogue.source import AppSecrets
 from sloth.cluster.plan_action import show_plan
-from sloth.manifests.entry_calls import read_entry_calls
+from sloth.manifests.service_references import read_entry_calls
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import apply_addons, remove_addon, show_addon
 from sloth.operations.addons.app_actions import deploy_app, roll_back_app
@@ -20,7 +20,7 @@ from tests.applications.kube.rollouts import RolloutRunner
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/isolation.py", "sloth/phases/callers.py", "sloth/manifests/entry_calls.py")
+COVERS = ("sloth/applications/isolation.py", "sloth/phases/caller_network_policies.py", "sloth/manifests/service_references.py")
 
 
 @pytest.fixture
@@ -132,7 +132,7 @@ def test_a_deploy_does_not_begin_the_isolation(real_world, admin, names, monkeyp
     shop = names[0]
     real_world.addons(json.dumps([entry(shop)]))
     with monkeypatch.context() as release:  # 0.5.0 stored the same spec, and did not isolate it
-        release.setattr("sloth.applications.app._AppRenderer._render_context", lambda _: {})
+        release.setattr("sloth.applications.render._AppRenderer._render_context", lambda _: {})
         release.setattr("sloth.applications.isolation.Isolation.with_policies", lambda _, objects: without_policies(objects))
         up(real_world)
     real_world.addons(json.dumps([entry(shop, env={"EDIT": "1"})]))

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.applications.application import Application
-from sloth.cli.app.one_off import _render_job
+from sloth.cli.app.one_off_job import _render_job
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
 from sloth.kube import Client
@@ -17,7 +17,7 @@ from tests.applications.kube.containers import start
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/changed_texts.py", "sloth/applications/texts.py")
+COVERS = ("sloth/applications/unintended_changes.py", "sloth/applications/variable_resolution.py")
 
 
 def write_texts(app, dollar, backslashes):

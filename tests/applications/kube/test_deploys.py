@@ -6,19 +6,19 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications.build import Build
-from sloth.applications.marker import render_marker
+from sloth.applications.image_pull import Build
 from sloth.applications.postgres import render_database
-from sloth.applications.stopping import stop_pods
+from sloth.applications.revision_marker import render_marker
+from sloth.applications.stop_workloads import stop_pods
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
-from sloth.health.applications.rule import check_last_deploy
-from sloth.health.operations import describe_pending_change
+from sloth.health.applications.rules import check_last_deploy
+from sloth.health.unfinished_operations import describe_pending_change
 from sloth.model.user import User
 from sloth.operations.addons.actions import add_addons, plan_addons, remove_addon
 from sloth.operations.addons.app_actions import deploy_app, roll_back_app
-from sloth.runtime.destructive import run_destructive
+from sloth.runtime.destructive_commands import run_destructive
 from tests.applications.kube.application import VALUES
 from tests.kube.addons.test_verbs import up
 
@@ -52,7 +52,7 @@ def stops(monkeypatch):
         found.append(arguments)
         stop_pods(*arguments, **more)
 
-    monkeypatch.setattr("sloth.applications.switch.stop_pods", stop)
+    monkeypatch.setattr("sloth.applications.version_switch.stop_pods", stop)
     return found
 
 
@@ -217,8 +217,8 @@ def test_pods_of_an_earlier_release_stay_until_their_next_image(app, monkeypatch
         def render_old(entry, data):
             return render_marker(entry, {"digest": data["digest"]})
 
-        released.setattr("sloth.applications.addon.render_marker", render_old)
-        released.setattr("sloth.applications.switch.pull_image", lambda *_, **__: Build())
+        released.setattr("sloth.applications.deploy.render_marker", render_old)
+        released.setattr("sloth.applications.version_switch.pull_image", lambda *_, **__: Build())
         app.deploy(volume="/data", image="shop:2")
     app.runner.registry["shop:2"] = ONE
     before, migrations = app.read(), len(app.runner.ran["served"])
@@ -251,7 +251,7 @@ def test_new_scripts_and_another_superuser_restart_no_database(app, monkeypatch)
         return json.loads(json.dumps(render_database(*arguments)).replace("sloth_admin", "postgres"))
 
     with monkeypatch.context() as released:
-        released.setattr("sloth.applications.app.render_database", render_released)
+        released.setattr("sloth.applications.render.render_database", render_released)
         released.setattr("sloth.applications.postgres.read_scripts", lambda: {"start": "exec postgres"})
         app.deploy(volume="/data")
     before = app.read()

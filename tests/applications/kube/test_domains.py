@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.applications.owners import POLICY
+from sloth.applications.domain_ownership import POLICY
 from sloth.cluster.plan_action import show_plan
 from sloth.operations.addons.actions import remove_addon
 from sloth.operations.tenants.objects import build_tenant_objects
@@ -10,7 +10,7 @@ from sloth.operations.tenants.spec import load_tenant
 from tests.kube.tenants.routes import expect, ingress
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/phases/addons.py", "sloth/applications/owners.py")
+COVERS = ("sloth/phases/addons/apply.py", "sloth/applications/domain_ownership.py")
 OWNED = "another namespace owns"
 
 

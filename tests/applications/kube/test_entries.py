@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from sloth.applications.app import render_entry
-from sloth.applications.build import Build
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.notices import list_addon_warnings
-from sloth.catalogue.render import KEEP, build_reference_scope, render_addon_manifests
+from sloth.addon_manager.render import KEEP, build_reference_scope, render_addon_manifests
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.spec_warnings import list_addon_warnings
+from sloth.applications.image_pull import Build
+from sloth.applications.render import render_entry
 from sloth.cli.main import app as command_line
 from sloth.config.default_addons import with_defaults
 from sloth.config.edit_addons import disable_addon, enable_addons
@@ -21,13 +21,13 @@ from sloth.kube.applying.manifests import parse_manifests as read_manifests
 from sloth.operations.support.redact import learn_referenced_secrets, redact_text
 from sloth.runtime.git_files import find_sensitive_references
 from sloth.runtime.spec_references import list_references
-from sloth.runtime.sync.spec_effects import list_spec_effects
+from sloth.runtime.state_sync.spec_effects import list_spec_effects
 
 COVERS = (
     "sloth/config/merge.py",
     "sloth/config/rules/app_values.py",
     "sloth/runtime/spec_references.py",
-    "sloth/runtime/sync/spec_effects.py",
+    "sloth/runtime/state_sync/spec_effects.py",
     "sloth/files/env_file.py",
     "sloth/runtime/git_files.py",
 )

@@ -11,18 +11,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications import front_page
+from sloth.applications import front_page_check
 from sloth.applications.application import Application
-from sloth.applications.journal import update_journal
+from sloth.applications.deploy_journal import update_journal
 from sloth.errors import ConnectError, SlothError
 from sloth.kube import ApiError, Client
-from sloth.kube.streams.ports import Port
+from sloth.kube.streams.port_protocol import Port
 from sloth.operations.addons.app_actions import deploy_app
 from tests import tools
 from tests.applications.kube.rollouts import read_image
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/front_page.py",)
+COVERS = ("sloth/applications/front_page_check.py",)
 
 
 def respond(tag, head):
@@ -85,7 +85,7 @@ def site(app, monkeypatch, tmp_path, request):
         "ERROR_SECONDS": 0,
         "STARTING_SECONDS": 0,
     }.items():
-        monkeypatch.setattr(front_page, name, value)
+        monkeypatch.setattr(front_page_check, name, value)
     with socketserver.TCPServer(("127.0.0.1", 0), Pod) as server:
         threading.Thread(target=server.serve_forever).start()
         yield app

@@ -5,17 +5,17 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.addon_manager.render import DATABASE
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
-from sloth.applications.going_back import with_present_database
+from sloth.applications.database_replicas import Replicas
 from sloth.applications.postgres import CLUSTERS, REPLICATED_OWNER, create_password, find_database_server, render_database
-from sloth.applications.replicas import Replicas
-from sloth.catalogue.render import DATABASE
+from sloth.applications.rollback import with_present_database
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.model.copies import COPY_OF
+from sloth.model.replicated_volumes import COPY_OF
 
-COVERS = ("sloth/applications/replicas.py", "sloth/applications/credentials.py", "sloth/applications/going_back.py")
+COVERS = ("sloth/applications/database_replicas.py", "sloth/applications/credentials.py", "sloth/applications/rollback.py")
 pytestmark = pytest.mark.kube
 GROUP = "postgresql.cnpg.io"
 SINGLE = find_database_server(render_database("db", "", {}, {}))

@@ -5,15 +5,15 @@ from collections import Counter
 
 import pytest
 
-from sloth.applications import journal
-from sloth.applications.images import begin_image_change
-from sloth.kube import Client, snapshot
-from sloth.kube.snapshot import cache_reads, end_snapshot
+from sloth.applications import deploy_journal
+from sloth.applications.image_deploy import begin_image_change
+from sloth.kube import Client, response_cache
+from sloth.kube.response_cache import cache_reads, end_snapshot
 from sloth.operations.addons import app_actions
 from tests.applications.kube.test_deploys import deploy, read_images
 from tests.applications.kube.test_switches import describe
 
-COVERS = ("sloth/applications", "sloth/operations/addons/image_deploy.py", "sloth/kube/snapshot.py")
+COVERS = ("sloth/applications", "sloth/operations/addons/image_deploy.py", "sloth/kube/response_cache.py")
 pytestmark = pytest.mark.kube
 
 
@@ -22,7 +22,7 @@ def test_snapshot_repeats_a_response_until_it_ends(app, ending, monkeypatch):
     client, name = app.client, f"{app.name}-note"
     client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"text": "old"}})
     other = threading.Thread(target=client.patch, args=("configmaps", name, {"data": {"text": "new"}}))
-    monkeypatch.setattr(snapshot, "_LIFETIME", 600.0)
+    monkeypatch.setattr(response_cache, "_LIFETIME", 600.0)
     with cache_reads():
         client.get("configmaps", name)
         other.start()
@@ -34,14 +34,14 @@ def test_snapshot_repeats_a_response_until_it_ends(app, ending, monkeypatch):
         elif ending == "call":
             end_snapshot()
         else:
-            monkeypatch.setattr(snapshot, "_LIFETIME", 0.0)
+            monkeypatch.setattr(response_cache, "_LIFETIME", 0.0)
         assert client.get("configmaps", name)["data"] == {"text": "new"}
 
 
 def test_deploy_waits_for_a_running_deploy_and_does_not_lock_the_cluster(app, monkeypatch):
     app.deploy()
     is_waiting, outcomes = threading.Event(), []
-    acquire = journal._acquire_lock
+    acquire = deploy_journal._acquire_lock
     monkeypatch.setattr(
         app_actions, "apply_spec_addons", lambda *_, **__: pytest.fail("the running deploy was taken for an edit")
     )
@@ -49,7 +49,7 @@ def test_deploy_waits_for_a_running_deploy_and_does_not_lock_the_cluster(app, mo
 
     def migrate_slowly(text):
         if text == "running the migration":  # the journal now has an unfinished deploy
-            monkeypatch.setattr(journal, "_acquire_lock", lambda *given: (is_waiting.set(), acquire(*given)))
+            monkeypatch.setattr(deploy_journal, "_acquire_lock", lambda *given: (is_waiting.set(), acquire(*given)))
             second.start()
             assert is_waiting.wait(120)
 
@@ -63,7 +63,7 @@ def test_deploy_waits_for_a_running_deploy_and_does_not_lock_the_cluster(app, mo
 def test_deploy_reads_an_unchanged_object_once_for_each_plan(app, monkeypatch):
     app.deploy()
     reads, fetch = Counter(), Client._fetch
-    monkeypatch.setattr(snapshot, "_LIFETIME", 600.0)
+    monkeypatch.setattr(response_cache, "_LIFETIME", 600.0)
     monkeypatch.setattr(Client, "_fetch", lambda client, request: reads.update([request.path]) or fetch(client, request))
     deploy(app, "shop:2")
     # The plans are those before the pull, of the first stage, and of the revision.

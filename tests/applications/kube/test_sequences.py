@@ -8,7 +8,7 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token, revoke_tokens
-from sloth.applications.stopping import pause_jobs
+from sloth.applications.stop_workloads import pause_jobs
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, ManyErrors, SlothError
 from sloth.kube import Client

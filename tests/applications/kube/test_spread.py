@@ -7,18 +7,18 @@ import pytest
 from sloth.applications.pods import has_second_pod
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
-from sloth.health.applications.dependencies import Dependency
+from sloth.health.applications.node_dependencies import Dependency
 from sloth.health.observation import Observation
 from sloth.operations.addons.app_actions import deploy_app
-from sloth.operations.health import site_records
+from sloth.operations.health import site_dns
 from sloth.operations.health.actions import show_status
-from sloth.phases.looks import connect_phases
+from sloth.phases.discovery import connect_phases
 from tests.applications.kube.test_image_folders import read_mounts, storage  # noqa: F401
 from tests.applications.unit.test_health import view_with
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/spread.py", "sloth/runtime/dependencies.py")
+COVERS = ("sloth/applications/pod_placement.py", "sloth/runtime/application_dependencies.py")
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
@@ -67,7 +67,7 @@ def test_second_node_brings_a_second_pod_that_the_plan_announces(app, add_worker
 
 def test_plan_up_and_status_say_what_the_application_depends_on(app, monkeypatch, capsys):
     found = {app.name: [Dependency("database", "work-1", claim=f"{app.name}/{app.name}-db")]}
-    monkeypatch.setattr("sloth.runtime.dependencies.read_dependencies", lambda *_: found)
+    monkeypatch.setattr("sloth.runtime.application_dependencies.read_dependencies", lambda *_: found)
     line = f"{app.name} is down if work-1 fails (database), which loses "
     outcome = bring_up(app.world.options, yes=True)
     assert line in outcome.text and line not in str(outcome.warnings) and not outcome.exit
@@ -77,7 +77,7 @@ def test_plan_up_and_status_say_what_the_application_depends_on(app, monkeypatch
     show_plan(app.world.options).show(app.world.options)
     assert "if the node of its database or files fails" in capsys.readouterr().out
     app.write()
-    monkeypatch.setattr(site_records, "describe_database_losses", lambda _: [{"claim": found[app.name][0].claim, "loss": 45}])
+    monkeypatch.setattr(site_dns, "describe_database_losses", lambda _: [{"claim": found[app.name][0].claim, "loss": 45}])
     monkeypatch.setattr("sloth.operations.health.actions.probe_cluster_health", probe_without_nodes(app))
     outcome = show_status(app.world.options)
     outcome.show(app.world.options)
@@ -108,8 +108,8 @@ def test_site_of_the_last_release_gets_a_second_pod_only_if_it_is_known_to_have_
     app, add_worker, monkeypatch, found, replicas
 ):
     app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
-    monkeypatch.setattr("sloth.applications.spread.list_live_pods", lambda *_, **__: [{}])
-    monkeypatch.setattr("sloth.applications.spread.inspect_pod_volumes", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.pod_placement.list_live_pods", lambda *_, **__: [{}])
+    monkeypatch.setattr("sloth.applications.pod_placement.inspect_pod_volumes", lambda *_: found)
     add_worker()
     app.deploy()
     assert read_web(app)["spec"]["replicas"] == replicas

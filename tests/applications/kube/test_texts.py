@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from typer.testing import CliRunner
 
-from sloth.applications.commands import convert_for_app_run, split_command
+from sloth.applications.command_splitting import convert_for_app_run, split_command
 from sloth.cli.main import app as command_line
 from sloth.errors import ConfigError
 from sloth.files.env_file import read_secret_file

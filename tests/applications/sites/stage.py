@@ -21,14 +21,14 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from sloth.applications.app import render_entry
-from sloth.applications.domain import build_traefik_name, list_domains, list_redirects
-from sloth.catalogue.folder import load_addon
-from sloth.catalogue.render import with_addon_labels
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.render import with_addon_labels
+from sloth.applications.ingress import build_traefik_name, list_domains, list_redirects
+from sloth.applications.render import render_entry
 from sloth.health.addons import check_addons
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.observation import collect_tallies
-from sloth.health.tally import Tally
+from sloth.health.request_counts import Tally
 from sloth.kube import Client
 from sloth.model.spec import AddonSpec
 from sloth.testing.kube import FakeKube

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.applications.domain import await_certificate
+from sloth.applications.ingress import await_certificate
 from sloth.cluster.change import public_route
 from tests.e2e.cluster import eventually
 

@@ -7,11 +7,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.catalogue.apply_set import get_apply_set_name
-from sloth.cluster.change import public_route, sites
+from sloth.addon_manager.apply_set import get_apply_set_name
+from sloth.cluster.change import public_route, site_checks
 from sloth.cluster.change.result import Result
 from sloth.health.addons import check_addons
-from sloth.health.applications import visit
+from sloth.health.applications import http_probe
 from sloth.model.spec import AddonSpec
 from tests.applications.sites.stage import READY, find_free_ports
 from tests.applications.unit.test_health import view_with
@@ -80,16 +80,16 @@ def test_a_pod_that_accepts_no_connection_costs_no_request(stage, app):
 
 
 def test_a_page_that_hangs_times_out(stage, app, monkeypatch):
-    monkeypatch.setattr(visit, "SECONDS", 0.3)
+    monkeypatch.setattr(http_probe, "SECONDS", 0.3)
     app.pages["/"] = None, {}
     assert "timed out" in stage.check(app.name)[0].summary
 
 
 def test_a_stream_or_a_long_page_is_not_cut(stage, app, monkeypatch):
-    monkeypatch.setattr(visit, "SECONDS", 3)
+    monkeypatch.setattr(http_probe, "SECONDS", 3)
     app.pages["/"] = 200, {"Content-Length": None, "Content-Type": "text/event-stream"}
     assert list_codes(stage, app) == ["ok"]
-    monkeypatch.setattr(visit, "_MOST_BYTES", 100)
+    monkeypatch.setattr(http_probe, "_MOST_BYTES", 100)
     app.pages["/"] = 200, {"Content-Length": 9000}
     assert list_codes(stage, app) == ["ok"]
 
@@ -227,7 +227,7 @@ def test_up_says_that_browsers_refuse_a_site_without_a_certificate(stage, app, h
     if not has_certificate:
         stage.publish(app.name, app.server_port, domain=f"new.{app.name}.test")
     seen = stage.observe(app.name)
-    address, error = sites._check_site_address(app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True)
+    address, error = site_checks._check_site_address(app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True)
     assert address.summary.endswith("responds with 200" if has_certificate else "until it has a certificate")
     assert error is None
 
@@ -285,9 +285,9 @@ def test_dns_is_not_pointed_at_a_node_while_the_balancer_is_missing(stage, app, 
     seen, made = stage.observe(app.name), cluster("cp-1")
     seen = replace(seen, site=replace(seen.site, addresses=addresses))
     made = replace(made, spec=replace(made.spec, addons=(AddonSpec(name="traefik", values={"loadBalancer": is_balanced}),)))
-    monkeypatch.setattr(sites, "read_ingress_balancer", lambda *_: [])
-    monkeypatch.setattr(sites, "_observe_until_settled", lambda *_: {app.name: seen})
+    monkeypatch.setattr(site_checks, "read_ingress_balancer", lambda *_: [])
+    monkeypatch.setattr(site_checks, "_observe_until_settled", lambda *_: {app.name: seen})
     context = Mock(record=made.record, options=Mock(dry_run=None))
-    (site,) = sites.check_sites_after_up(context, Result(data={}, nodes=(), cluster=made), waits=False).sites
+    (site,) = site_checks.check_sites_after_up(context, Result(data={}, nodes=(), cluster=made), waits=False).sites
     assert site.summary.endswith("200 inside the cluster")
     assert ("record" in "".join(site.problems)) != is_balanced

@@ -8,9 +8,9 @@ from itertools import cycle
 
 import pytest
 
-from sloth.applications.journal import JOURNAL_LABEL, get_journal_name
+from sloth.applications.deploy_journal import JOURNAL_LABEL, get_journal_name
 from sloth.health.addons import judge_applications
-from sloth.health.applications import visit as visit_module
+from sloth.health.applications import http_probe as visit_module
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.observation import collect_tallies
 from sloth.testing import kube_logs

@@ -5,24 +5,24 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.apply_set import get_apply_set_name
+from sloth.addon_manager.apply_set import get_apply_set_name
 from sloth.health.addons import check_addons, judge_applications
-from sloth.health.applications.rule import build_workload_finding
+from sloth.health.applications.rules import build_workload_finding
 from sloth.health.causes import find_causes
+from sloth.health.cluster_view import ADDONS
 from sloth.health.observation import Observation, ServedCertificate, Site, Visit
-from sloth.health.tally import Tally, update_request_tally
-from sloth.health.view import ADDONS
+from sloth.health.request_counts import Tally, update_request_tally
 from sloth.model.finding import ObjectRef
-from sloth.model.round_state import MaintenanceState
+from sloth.model.maintenance_state import MaintenanceState
 from sloth.model.severity import Severity
 from sloth.model.spec import AddonSpec
-from sloth.operations.maintain.problems import group_findings, queue_new_problems, queue_resolved_problems
+from sloth.operations.maintenance.problems import group_findings, queue_new_problems, queue_resolved_problems
 from tests.unit.health.views import NOW, healthy_view, told_by_all
 
 COVERS = (
     "sloth/health/applications",
-    "sloth/health/tally.py",
-    "sloth/operations/maintain/problems.py",
+    "sloth/health/request_counts.py",
+    "sloth/operations/maintenance/problems.py",
     "sloth/health",
     "sloth/model/finding.py",
     "sloth/model/severity.py",

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import UsageError
 from sloth.fleet import ClusterManager
-from sloth.fleet.plans import rehearsals
+from sloth.fleet.plans import dry_runs
 from sloth.fleet.plans.propose import propose
 from sloth.fleet.scope import open_owner_scope
 from sloth.model.change import Mend, RunOperation
@@ -32,7 +32,7 @@ def restorable(monkeypatch):
         assert command.words[:3] == ["volumes", "restore", "--dry-run"]
         return {"data": {"lines": [f"  db: data of 12:00 ({next(ages)} min old, 4.0 MiB), from old"], "refusal": None}}
 
-    monkeypatch.setattr(rehearsals, "run_sloth_command", run_command)
+    monkeypatch.setattr(dry_runs, "run_sloth_command", run_command)
 
 
 def test_restore_needs_the_name_and_reaches_only_its_own_claims(shop, restorable):

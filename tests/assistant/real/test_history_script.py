@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.analytics.history import DAY, ContainerDay
-from sloth.node_setup.history import SCRIPT
-from sloth.web.graphs import past
+from sloth.analytics.usage_history import DAY, ContainerDay
+from sloth.node_setup.metrics_history import SCRIPT
+from sloth.web.graphs import history_charts
 from sloth.web.graphs.model import NoHistory
 from tests import tools
 from tests.assistant.node import MIB, START, Node
@@ -64,7 +64,7 @@ def test_each_mounted_volume_of_a_claim_is_noted_once(tmp_path, awk):
     volumes = {key: series.total for key, series in node.read().nodes["node"].series.items() if key.startswith("volume:")}
     assert volumes == {"volume:pvc-1": 4 * MIB, "volume:ssd": 4 * MIB}
     assert values(node, "volume:pvc-1") == [MIB, MIB] and len(values(node, "memory")) == 2
-    used, capacity = past.draw_volume("hour", node.read_samples("volumes"), "pvc-1", 0).charts[0].lines
+    used, capacity = history_charts.draw_volume("hour", node.read_samples("volumes"), "pvc-1", 0).charts[0].lines
     assert (used.values[-3:], capacity.values[-1]) == ([None, MIB, MIB], 4 * MIB)
 
 
@@ -109,7 +109,10 @@ def test_a_torn_line_spoils_no_other(node, torn):
     node.sample()
     assert set(values(node, "memory")) == {3_000_000 * 1024}
     assert len(values(node, "memory")) >= 2
-    assert set(past.draw_node("hour", node.read_samples("nodes"), "node").charts[1].lines[0].values) == {None, 3_000_000 * 1024}
+    assert set(history_charts.draw_node("hour", node.read_samples("nodes"), "node").charts[1].lines[0].values) == {
+        None,
+        3_000_000 * 1024,
+    }
 
 
 def test_a_full_disk_leaves_the_history_as_it_was(node):
@@ -169,10 +172,10 @@ def test_history_of_a_released_recorder_is_drawn_and_continued(node, tmp_path, r
     node.run_container(WEB, cores=0.25)
     for _ in range(3):
         node.sample()
-    assert past.draw_cluster("hour", node.read_samples("nodes"), 0).charts[0].lines[0].values[-3:] == [None, 1, 1]
+    assert history_charts.draw_cluster("hour", node.read_samples("nodes"), 0).charts[0].lines[0].values[-3:] == [None, 1, 1]
     with pytest.raises(NoHistory, match="sloth up"):
-        past.draw_pods("hour", node.read_samples("pods", "shop"), bool, 0, named=True)
+        history_charts.draw_pods("hour", node.read_samples("pods", "shop"), bool, 0, named=True)
     script.write_bytes(present)
     node.sample()
-    graphs = past.draw_pods("hour", node.read_samples("pods", "shop"), bool, 0, named=True)
+    graphs = history_charts.draw_pods("hour", node.read_samples("pods", "shop"), bool, 0, named=True)
     assert graphs.charts[0].lines[0].values[-2:] == [None, 0.25]

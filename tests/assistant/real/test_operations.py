@@ -10,12 +10,12 @@ import pytest
 
 from sloth.errors import UsageError
 from sloth.fleet.actor import Actor
+from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.plans import commands
+from sloth.fleet.plans.dry_runs import dry_run_operation
 from sloth.fleet.plans.propose import propose
-from sloth.fleet.plans.rehearsals import dry_run_operation
 from sloth.fleet.plans.store import PlanStore
 from sloth.fleet.scope import Scope, open_owner_scope
-from sloth.fleet.sources import ClusterInfo
 from sloth.kube.connection import Impersonation
 from sloth.model.change import EditSpec, Mend, RunOperation
 from sloth.testing import FakeMachines

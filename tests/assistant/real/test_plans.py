@@ -21,7 +21,7 @@ from sloth.kube import AsyncClient
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.reading import entries
 from sloth.kube.losses import find_losses
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.secret_encryption import KeySeal
 from sloth.model.change import ApplyManifests, DeleteObject, EditSpec, Mend, PatchObject, RunOperation
 from tests.assistant.replay import open_test_scope
 

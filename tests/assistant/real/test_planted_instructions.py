@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import pytest
 
-from sloth.assistant import reading
+from sloth.assistant import cluster_queries
 from sloth.assistant.model.settings import find_model
 from sloth.assistant.tools import definitions
 from sloth.assistant.tools.toolbox import Toolbox
@@ -88,7 +88,7 @@ def shop(client, namespace, monkeypatch, tmp_path):
     async def read_log(scope, *place, **options):
         """This API server has no kubelet."""
         encoded = base64.b64encode(f"ana:{PASSWORD}".encode()).decode()
-        return reading.Answer(kind="logs", text=f"{LOG_LINE}\nlogin with {PASSWORD}, Basic {encoded}\n{in_log}")
+        return cluster_queries.Answer(kind="logs", text=f"{LOG_LINE}\nlogin with {PASSWORD}, Basic {encoded}\n{in_log}")
 
     monkeypatch.setattr(definitions, "search_logs", read_log)
     return [["describe", web], ["logs", {"name": "web-1", **at}], ["events", at], ["look", {"kind": "secrets", **at}]]

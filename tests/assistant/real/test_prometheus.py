@@ -8,8 +8,8 @@ import httpx2
 import pytest
 
 from sloth.analytics.forecast import forecast_time_to_limit
-from sloth.analytics.history import DAY
-from sloth.assistant.diagnosis.reader import Reader
+from sloth.analytics.usage_history import DAY
+from sloth.assistant.diagnosis.cluster_reader import Reader
 from sloth.assistant.insights.prometheus import query_history, read_prometheus_history
 from sloth.fleet import ClusterInfo
 from sloth.fleet.scope import Scope

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.testing import kube_logs
-from sloth.testing.kube_serve import Reply
+from sloth.testing.kube_request_handlers import Reply
 from tests.assistant.cluster.tasks import job, make, service
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_diagnosis import containers, healthy, inside, say

@@ -16,13 +16,13 @@ from sloth.web.overview import summary
 from sloth.web.overview.applications import read_applications
 from sloth.web.overview.cache import Answer, CachedResult, LruCache
 from sloth.web.overview.inventory import take_inventory
-from sloth.web.overview.survey import take_survey
+from sloth.web.overview.problem_survey import take_survey
 from tests.applications.unit.test_health import DOWN, observe, view_with
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import TRACEBACK, stage
 from tests.assistant.unit.test_diagnosis import say
 
-COVERS = ("sloth/assistant/diagnosis/applications.py", "sloth/web/objects/sockets.py", "sloth/web/overview/summary.py")
+COVERS = ("sloth/assistant/diagnosis/applications.py", "sloth/web/objects/listening_ports.py", "sloth/web/overview/summary.py")
 load = test_diagnosis.load
 
 

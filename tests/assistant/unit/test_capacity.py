@@ -6,12 +6,12 @@ from collections import Counter
 import pytest
 
 from sloth.analytics.capacity import count_fitting_pods, simulate_node_failure, simulate_node_removal
+from sloth.analytics.cluster_snapshot import read_pod
 from sloth.analytics.cost import divide_cost
-from sloth.analytics.history import ContainerDay
 from sloth.analytics.limit_ranges import LimitRanges
-from sloth.analytics.machines import MachineOffer, find_cheaper_machine_type, find_surplus_nodes
-from sloth.analytics.sizes import MIB, group_usage_by_workload, recommend_autoscaler, recommend_requests
-from sloth.analytics.snapshot import read_pod
+from sloth.analytics.pool_downsizing import MachineOffer, find_cheaper_machine_type, find_surplus_nodes
+from sloth.analytics.rightsizing import MIB, group_usage_by_workload, recommend_autoscaler, recommend_requests
+from sloth.analytics.usage_history import ContainerDay
 from sloth.kube.workloads.owners import Key
 from sloth.model.money import Money
 from tests.assistant.clusters import CONTROL, HOST, ZONE, container, node, pod, snapshot

@@ -8,10 +8,10 @@ import pytest
 from sloth.assistant.diagnosis import certainty
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.complaint import Complaint
+from sloth.assistant.diagnosis.cpu_pressure import add_cpu_pressure_causes
 from sloth.assistant.diagnosis.explain import diagnose_target
-from sloth.assistant.diagnosis.noise import is_recurring_event
-from sloth.assistant.diagnosis.pressure import add_cpu_pressure_causes
-from sloth.assistant.names import Target
+from sloth.assistant.diagnosis.log_noise import is_recurring_event
+from sloth.assistant.object_lookup import Target
 from sloth.health.logs.error_lines import group_errors, is_error
 from sloth.kube import Resource
 from sloth.kube.workloads.times import measure_age

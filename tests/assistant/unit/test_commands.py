@@ -11,7 +11,13 @@ from sloth.demo.server import DemoKube
 from sloth.kube import Client
 from tests.assistant.replay import Replay, call, say
 
-COVERS = ("sloth/cli/ask.py", "sloth/cli/approve.py", "sloth/cli/mcp.py", "sloth/cli/scope.py", "sloth/cli/dialogue.py")
+COVERS = (
+    "sloth/cli/ask.py",
+    "sloth/cli/approve.py",
+    "sloth/cli/mcp.py",
+    "sloth/cli/cluster_selection.py",
+    "sloth/cli/ask_dialogue.py",
+)
 
 
 @pytest.fixture(scope="module")

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from sloth.assistant.diagnosis import failures
+from sloth.assistant.diagnosis import log_failures
 from sloth.health.logs.access_log import read_requests
 from sloth.testing import kube_logs
-from sloth.web.overview.survey import take_survey
+from sloth.web.overview.problem_survey import take_survey
 from tests.assistant.cluster.tasks import job, make
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import REFUSED, TRACEBACK, ago, stage
@@ -192,7 +192,7 @@ def test_missing_pages_cost_no_second_read(load):
 
 
 def test_the_overview_reads_logs_in_turn_and_keeps_a_problem_until_it_ends(load, monkeypatch):
-    monkeypatch.setattr(failures, "MOST_READS", 4)
+    monkeypatch.setattr(log_failures, "MOST_READS", 4)
     kube, counts = stage(load), {}
     bad = add_replicas(kube, 11)[-1]
     write(kube, bad, pace([BAD] * 9, 0))

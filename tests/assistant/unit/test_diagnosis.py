@@ -6,13 +6,13 @@ from datetime import timedelta
 
 import pytest
 
+from sloth.addon_manager.render import with_addon_labels
 from sloth.applications.network_policy import render_policy
 from sloth.assistant.conversation import Memory, answer_question
 from sloth.assistant.diagnosis.explain import diagnose_connection, diagnose_drain, diagnose_target
 from sloth.assistant.diagnosis.ports import find_logged_listen_ports
-from sloth.assistant.diagnosis.tree import diagnose
-from sloth.assistant.names import Target
-from sloth.catalogue.render import with_addon_labels
+from sloth.assistant.diagnosis.root_causes import diagnose
+from sloth.assistant.object_lookup import Target
 from sloth.errors import UsageError
 from sloth.kube import Resource
 from sloth.testing.kube import Fault

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.assistant.diagnosis.machines import add_lock_holder_evidence, find_machine_causes
-from sloth.health.view import STATUS
+from sloth.health.cluster_view import STATUS
 from sloth.operations.recover.diagnosis import DiagnosisInput
 from tests.unit.health.views import NOW, certificate, healthy_view, status, told, told_by_all
 

@@ -6,7 +6,7 @@ from sloth.config.edit_values import edit_values
 from sloth.config.load import load
 from sloth.errors import ConfigError
 from sloth.fleet.plans.price import describe_price_change
-from sloth.model.bill import Bill, BillItem
+from sloth.model.cost_estimate import Bill, BillItem
 from sloth.model.up_plan import UpPlan
 
 COVERS = ("sloth/config/edit_values.py", "sloth/fleet/plans/price.py")

@@ -7,8 +7,8 @@ import pytest
 
 from sloth.analytics.anomalies import find_anomalies
 from sloth.analytics.forecast import forecast_time_to_limit
-from sloth.analytics.history import DAY, HOUR, History, NodeHistory, Series
-from sloth.analytics.limits import find_eviction_limit, list_eviction_thresholds
+from sloth.analytics.usage_history import DAY, HOUR, History, NodeHistory, Series
+from sloth.analytics.usage_limits import find_eviction_limit, list_eviction_thresholds
 from tests.assistant import series
 from tests.assistant.series import NOW
 

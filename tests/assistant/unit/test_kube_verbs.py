@@ -2,16 +2,16 @@
 
 import pytest
 
-from sloth.cli.kube.usage import read_node_usage
+from sloth.cli.kube.resource_usage import read_node_usage
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.kube.describing.sections import describe
-from sloth.testing.kube_serve import Reply
+from sloth.kube.describing.describe_object import describe
+from sloth.testing.kube_request_handlers import Reply
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import stage
 from tests.assistant.unit.test_diagnosis import healthy, say
 
-COVERS = ("sloth/cli/kube/usage.py", "sloth/kube/describing")
+COVERS = ("sloth/cli/kube/resource_usage.py", "sloth/kube/describing")
 
 load = test_diagnosis.load
 

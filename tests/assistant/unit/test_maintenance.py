@@ -6,15 +6,15 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.analytics import scheduling
-from sloth.analytics.maintenance import predict_outages
-from sloth.analytics.restarts import predict_restart_outages
-from sloth.analytics.snapshot import Node, Pod, Snapshot, build_snapshot
+from sloth.analytics.cluster_snapshot import Node, Pod, Snapshot, build_snapshot
+from sloth.analytics.drain_outages import predict_outages
+from sloth.analytics.restart_outages import predict_restart_outages
 from sloth.cluster.volume_loss import shorten_outages
 from sloth.kube.workloads.owners import Key
 from sloth.model.outage import Join, Leave, Outages, list_rolling_steps, parse_outages
 from sloth.model.volume import Volume
 
-COVERS = ("sloth/analytics/maintenance.py", "sloth/model/outage.py", "sloth/cluster/volume_loss.py")
+COVERS = ("sloth/analytics/drain_outages.py", "sloth/model/outage.py", "sloth/cluster/volume_loss.py")
 
 HOST, POOL = "kubernetes.io/hostname", "sloth.dev/pool"
 GPU = {"key": "gpu", "effect": "NoSchedule"}

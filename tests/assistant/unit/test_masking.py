@@ -10,7 +10,7 @@ from sloth.assistant.diagnosis.cause import create_evidence
 from sloth.assistant.tools.masking import SecretMask
 from sloth.kube import AsyncClient, Client
 from sloth.model.secret import Secret
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.testing.kube import FakeKube
 
 TOKEN = "QZXJKWQZXJKW7QZXJKWQZXJKW"

@@ -10,8 +10,8 @@ from sloth.assistant.model.chat import MOST_TURNS, ToolUse
 from sloth.assistant.model.settings import Model
 from sloth.errors import SlothError
 from sloth.kube import Client
+from sloth.model.guessable_secrets import work_for_member
 from sloth.model.secret import Secret
-from sloth.model.secret_guesses import work_for_member
 from sloth.testing.kube import FakeKube
 from tests.assistant.replay import Raw, Replay, call, call_many, converse, refuse, say, stream
 

@@ -7,10 +7,10 @@ import yaml
 
 from sloth.assistant.model import settings
 from sloth.config.load import load_recorded_spec
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import UsageError
+from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.scope import Scope
-from sloth.fleet.sources import ClusterInfo
 from sloth.kube import Client
 from sloth.model.options import Options
 from sloth.testing.kube import FakeKube

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.assistant.names import find_similar_name, find_target
+from sloth.assistant.object_lookup import find_similar_name, find_target
 from sloth.errors import UsageError
 from tests.assistant.recorded import Recorded
 

@@ -5,7 +5,7 @@ import pytest
 from sloth.assistant.conversation import Memory, answer_question
 from sloth.assistant.english.grammar import parse_sentence
 from sloth.assistant.english.rules import EXAMPLES, RULES
-from sloth.assistant.intents.choices import UnparsedSentenceError
+from sloth.assistant.intents.did_you_mean import UnparsedSentenceError
 from sloth.assistant.intents.question import Question
 from sloth.errors import UsageError
 from tests.assistant.clusters import container, node

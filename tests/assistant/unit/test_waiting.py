@@ -5,11 +5,11 @@ import threading
 
 import pytest
 
-from sloth.assistant import waiting
+from sloth.assistant import progress
 from sloth.assistant.diagnosis import machines
-from sloth.cli.dialogue import Dialogue
+from sloth.cli.ask_dialogue import Dialogue
 from sloth.cluster.up_action import bring_up
-from sloth.engine.drive import Kept
+from sloth.engine.script_runner import Kept
 from sloth.fleet.scope import Scope
 from sloth.model.options import Options
 from sloth.model.user import User
@@ -18,7 +18,7 @@ from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_diagnosis import healthy, say
 from tests.web import toys
 
-COVERS = ("sloth/cli/dialogue.py",)
+COVERS = ("sloth/cli/ask_dialogue.py",)
 
 load = test_diagnosis.load
 
@@ -41,7 +41,7 @@ def release(monkeypatch):
 
 @pytest.mark.parametrize("question", ["what is wrong", "is the cluster healthy"])
 def test_machines_that_hang_are_named_as_not_checked(load, release, monkeypatch, question):
-    monkeypatch.setattr(waiting, "MACHINE_SECONDS", 0.05)
+    monkeypatch.setattr(progress, "MACHINE_SECONDS", 0.05)
     answer = say(healthy(load), question)
     assert answer.data["verdict"] == "unknown" and not answer.data.get("healthy")
     assert "Not checked: the machines (the check over SSH timed out" in answer.text
@@ -54,9 +54,9 @@ def test_only_a_terminal_sees_the_step(load, release, monkeypatch, is_terminal):
             if text.startswith("Checking the machines"):
                 release.set()
 
-    monkeypatch.setattr(waiting, "MACHINE_SECONDS", 60 if is_terminal else 0.1)
-    monkeypatch.setattr(waiting, "QUIET_SECONDS", 0.01)
-    monkeypatch.setattr(waiting, "REPEAT_SECONDS", 0.02)
+    monkeypatch.setattr(progress, "MACHINE_SECONDS", 60 if is_terminal else 0.1)
+    monkeypatch.setattr(progress, "QUIET_SECONDS", 0.01)
+    monkeypatch.setattr(progress, "REPEAT_SECONDS", 0.02)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
     dialogue = Dialogue(Options(user=Watcher()), "", None, "", "intents")
     healthy(load).run(lambda scope: dialogue._ask("what is wrong", scope))

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.assistant.english.grammar import MAX_SENTENCE_LENGTH, find_similar_examples, parse_sentence
 from sloth.assistant.english.rules import EXAMPLES, RULES
-from sloth.assistant.intents.table import INTENTS
+from sloth.assistant.intents.handlers import INTENTS
 
 ALL_EXAMPLES = [each for group in EXAMPLES.values() for each in group]
 

@@ -14,8 +14,8 @@ import pytest
 from sloth import registry
 from sloth.backup import node_files
 from sloth.backup.names import MARK
-from sloth.backup.record import with_keys
 from sloth.backup.scripts import BASES, LIST_SENT, REPLACED_IN_ETCD, RUN, SPOOL
+from sloth.backup.state_entries import with_keys
 from sloth.backup.timer import OWN, UNITS
 from sloth.kube import Client
 from sloth.runtime import api_transport
@@ -166,7 +166,7 @@ def shop(world, sloth, monkeypatch, tmp_path):
         monkeypatch.setattr("sloth.files.mounts.list_mounts", lambda: [(made.place.resolve(), "nfs4")])
         made.configure()
         with monkeypatch.context() as patch:
-            patch.setattr("sloth.phases.backup_schedule.generate_backup_keys", lambda _cluster: keys())
+            patch.setattr("sloth.phases.backup.schedule.generate_backup_keys", lambda _cluster: keys())
             assert sloth("up").exit_code == 0
         world.state.save(with_keys(world.state.load(), keys()))
         for name in world.living():

@@ -9,7 +9,7 @@ COVERS = (
     "sloth/operations/backup/manual",
     "sloth/operations/backup/action_create.py",
     "sloth/operations/backup/command_create.py",
-    "sloth/backup/selection.py",
+    "sloth/backup/volume_selection.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")

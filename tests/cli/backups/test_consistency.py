@@ -11,7 +11,12 @@ from sloth.backup.manifest import split_signature
 from tests.unit.backup.material import keys
 from tests.unpacking import read_copy
 
-COVERS = ("sloth/backup/pause_pods.sh", "sloth/backup/pack_volume.sh", "sloth/backup/copy_volumes.sh", "sloth/backup/state.py")
+COVERS = (
+    "sloth/backup/pause_pods.sh",
+    "sloth/backup/pack_volume.sh",
+    "sloth/backup/copy_volumes.sh",
+    "sloth/backup/integrity.py",
+)
 
 pytestmark = pytest.mark.needs("openssl", "jq")
 

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.fleet import ClusterManager
-from sloth.fleet.plans import rehearsals
+from sloth.fleet.plans import dry_runs
 from sloth.fleet.plans.commands import insert_options
 from sloth.model.options import Options
 from sloth.runtime.spec import data_root
@@ -78,9 +78,9 @@ def tab(shop, database, sloth, monkeypatch):  # noqa: F811
         run(approved.words)
         return SimpleNamespace(id="0")
 
-    monkeypatch.setattr(rehearsals, "run_sloth_command", run_command)
+    monkeypatch.setattr(dry_runs, "run_sloth_command", run_command)
     monkeypatch.setattr(Launcher, "start", start)
-    monkeypatch.setattr("sloth.fleet.sources.connect_to_record", lambda _: shop.storage.client.connection)
+    monkeypatch.setattr("sloth.fleet.cluster_sources.connect_to_record", lambda _: shop.storage.client.connection)
     with serve(ClusterManager(Options(state_dir=data_root(shop.world.options)))) as site:
         yield Tab(site.http)
 

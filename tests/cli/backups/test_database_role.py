@@ -8,14 +8,19 @@ from contextlib import ExitStack
 
 import pytest
 
-from sloth.applications.dump import DumpLoader, detect_format
+from sloth.applications.dump_import import DumpLoader, detect_format
 from sloth.applications.postgres import AS_SUPERUSER, Primary, create_extensions, render_database
 from sloth.errors import KubernetesError, UsageError
 from tests.cli.backups.test_postgres import COPY, list_copies, read_base
 from tests.postgres_server import Postgres, show_released
 
 AS_OWNER = Primary("db-0").as_owner
-COVERS = ("sloth/applications/postgres.py", "sloth/applications/dump.py", "addons/postgres", "sloth/backup/copy_postgres.sh")
+COVERS = (
+    "sloth/applications/postgres.py",
+    "sloth/applications/dump_import.py",
+    "addons/postgres",
+    "sloth/backup/copy_postgres.sh",
+)
 TENANTS = """
 create table notes (id serial primary key, tenant text); insert into notes (tenant) values ('a'), ('b'), ('b');
 alter table notes enable row level security, force row level security;

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.backup.places import open_location
 from sloth.backup.retention import DAY
+from sloth.backup.storage import open_location
 from sloth.backup.timer import OWN, UNITS
 from sloth.object_store.url import parse_url
 from tests.unit.state.aws_server import BUCKET
@@ -14,7 +14,7 @@ COVERS = (
     "sloth/backup/send_folder.sh",
     "sloth/backup/send_s3.sh",
     "sloth/config/backup_schedule.py",
-    "sloth/phases/backup_schedule.py",
+    "sloth/phases/backup/schedule.py",
 )
 
 pytestmark = pytest.mark.needs("openssl", "jq")

@@ -13,15 +13,15 @@ import pytest
 
 from sloth.backup.catalogue import catalogue
 from sloth.backup.manifest import split_signature
-from sloth.backup.places import DirectoryLocation
 from sloth.backup.retention import DAY, WEEK
+from sloth.backup.storage import DirectoryLocation
 from sloth.backup.timer import OWN
 from sloth.errors import StateError
 from tests.tools import missing
 from tests.unit.backup.material import keys
 
 COVERS = (
-    "sloth/backup/bases.py",
+    "sloth/backup/full_backups.py",
     "sloth/backup/backup.sh",
     "sloth/backup/copy_volumes.sh",
     "sloth/backup/serve_volume.sh",
@@ -249,9 +249,9 @@ import json, sys, time
 from pathlib import Path
 from sloth.backup import catalogue, pruning
 from sloth.backup.inventory import Inventory
-from sloth.backup.places import FolderPlace
-from sloth.backup.record import Keys, with_keys
-from sloth.cluster.claims.copies import Copies
+from sloth.backup.storage import FolderPlace
+from sloth.backup.state_entries import Keys, with_keys
+from sloth.cluster.volume_restore.backup_choice import Copies
 from sloth.errors import SlothError
 from sloth.model.record import Record
 from sloth.model.secret import Secret

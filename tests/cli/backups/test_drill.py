@@ -5,11 +5,11 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.backup.last_drill import get_last_drill
-from sloth.backup.record import get_keyring
+from sloth.backup.state_entries import get_keyring
 from sloth.errors import ConnectError, MachinesError, StepError
 from sloth.model.options import Options
-from sloth.operations.backup.drill import action, copy_cluster
-from sloth.operations.backup.drill.copy_cluster import DrillCluster
+from sloth.operations.backup.drill import action, drill_cluster
+from sloth.operations.backup.drill.drill_cluster import DrillCluster
 from sloth.operations.backup.drill.result import Check
 from sloth.runtime.spec import state_of
 
@@ -35,8 +35,8 @@ def lab(shop, data, monkeypatch):
 
     monkeypatch.setattr(action, "restore_and_check", drill_copy)
     monkeypatch.setattr(DrillCluster, "_machines", lambda _self: lab.machines)
-    monkeypatch.setattr(copy_cluster, "choose_memory_limit", lambda: 4 << 30)
-    monkeypatch.setattr(copy_cluster, "_NODE_DISK", 0)
+    monkeypatch.setattr(drill_cluster, "choose_memory_limit", lambda: 4 << 30)
+    monkeypatch.setattr(drill_cluster, "_NODE_DISK", 0)
     return lab
 
 
@@ -100,6 +100,6 @@ def test_newer_damaged_backup_fails_the_drill_and_a_small_machine_is_refused(sho
     drilled = data("backup drill", 15)
     assert (drilled["name"], drilled["others"][0]["name"]) == (lab.backup, newer)
     with monkeypatch.context() as patch:
-        patch.setattr(copy_cluster, "_NODE_DISK", 1 << 60)
+        patch.setattr(drill_cluster, "_NODE_DISK", 1 << 60)
         assert envelope("backup", "drill")[1]["errors"][0]["code"] == "backup/drill-no-room"
     assert data(f"backup drill {lab.backup}")["outcome"] == "passed"

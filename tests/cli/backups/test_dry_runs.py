@@ -9,8 +9,8 @@ from tests.cli.volumes.conftest import run_shell
 from tests.unit.commands import restore_flow
 
 COVERS = (
-    "sloth/runtime/destructive.py",
-    "sloth/runtime/first_change.py",
+    "sloth/runtime/destructive_commands.py",
+    "sloth/runtime/partial_dry_run.py",
     "sloth/operations/backup/action_prune.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/operations/backup/command_prune.py",

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-COVERS = ("sloth/health/backups.py", "sloth/backup/coverage.py", "sloth/config/rules/backup.py")
+COVERS = ("sloth/health/backups.py", "sloth/backup/pvc_coverage.py", "sloth/config/rules/backup.py")
 
 
 @pytest.mark.needs("openssl")

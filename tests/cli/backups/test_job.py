@@ -6,10 +6,10 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup.catalogue import catalogue
-from sloth.backup.places import BucketLocation, DirectoryLocation
+from sloth.backup.storage import BucketLocation, DirectoryLocation
 from sloth.errors import ConnectError, StateError
-from sloth.runtime.job_follower import BackupJobFollower
-from sloth.ssh import reader
+from sloth.runtime.backup_job import BackupJobFollower
+from sloth.ssh import command_reader
 from tests.cli.conftest import next_command
 from tests.kube.workloads.conftest import eventually
 from tests.unit.backup.material import forge_backup, keys
@@ -19,7 +19,7 @@ from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 COVERS = (
     "sloth/operations/backup/manual",
     "sloth/operations/backup/action_create.py",
-    "sloth/runtime/job_follower.py",
+    "sloth/runtime/backup_job.py",
     "sloth/backup/manual_backup.sh",
     "sloth/backup/copy_volumes.sh",
     "sloth/backup/send_relay.sh",
@@ -79,7 +79,7 @@ def test_relayed_job_ends_with_the_command_and_releases_its_workloads(shop, slot
 def test_relayed_copy_survives_the_loss_of_each_answer(shop, data, monkeypatch):
     hide_place(shop)
     (shop.claim("db") / "rows").write_bytes(os.urandom(150_000))
-    read_once, calls = reader.Reader.read_once, []
+    read_once, calls = command_reader.Reader.read_once, []
 
     def lose_every_other(self, *words):
         calls.append(read_once(self, *words))
@@ -88,7 +88,7 @@ def test_relayed_copy_survives_the_loss_of_each_answer(shop, data, monkeypatch):
         return calls[-1]
 
     monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
-    monkeypatch.setattr(reader.Reader, "read_once", lose_every_other)
+    monkeypatch.setattr(command_reader.Reader, "read_once", lose_every_other)
     assert data("backup create --volumes")["volumes"][0]["unpacked"] >= 150_000
     assert data("backup verify")["state"] == "whole"
     assert not list((shop.folder / "other").glob("shop-*"))

@@ -6,17 +6,17 @@ from fnmatch import fnmatchcase
 import pytest
 
 from sloth.backup.catalogue import remove_unfinished
-from sloth.backup.key_policy import build_policy
 from sloth.backup.names import is_kept_volume_file
-from sloth.backup.places import DirectoryLocation
 from sloth.backup.scripts import SIGNING_KEY
+from sloth.backup.storage import DirectoryLocation
+from sloth.backup.upload_policy import build_policy
 from sloth.errors import ConnectError, StateError
 from sloth.object_store.url import parse_url
-from sloth.ssh.reader import Reader
+from sloth.ssh.command_reader import Reader
 from tests.search.volumes import test_cases
 from tests.search.volumes.test_cases import REPLACE
 
-COVERS = ("sloth/cluster/keep_volumes.py", "sloth/runtime/volume_job.py", "sloth/phases/kept_volumes.py")
+COVERS = ("sloth/cluster/keep_volumes.py", "sloth/runtime/volume_backup_job.py", "sloth/phases/volumes/kept_volumes.py")
 
 pytestmark = pytest.mark.needs("openssl", "jq")
 shop = test_cases.shop

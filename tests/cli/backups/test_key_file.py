@@ -11,8 +11,8 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from sloth.backup.keys import generate_backup_keys
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import get_keyring, with_merged_keys
+from sloth.backup.state_entries import get_keyring, with_merged_keys
+from sloth.backup.storage import DirectoryLocation
 from sloth.contracts import ssh_config
 from sloth.model.public_key import strip_key_comment
 from sloth.model.record import Record
@@ -27,11 +27,11 @@ from tests.unit.backup.material import keys
 
 COVERS = (
     "sloth/state/backup_key_file.py",
-    "sloth/cluster/takeover/stored_keys.py",
+    "sloth/cluster/takeover/backup_keys.py",
     "sloth/runtime/operator_keys.py",
-    "sloth/runtime/export_gap.py",
-    "sloth/runtime/sync/key_storage.py",
-    "sloth/runtime/sync/server_pins.py",
+    "sloth/runtime/backup_export.py",
+    "sloth/runtime/state_sync/backup_keys.py",
+    "sloth/runtime/state_sync/control_plane_pins.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")

@@ -4,10 +4,10 @@ import subprocess
 
 import pytest
 
-from sloth.backup.selection import LABEL
+from sloth.backup.volume_selection import LABEL
 from tests.unit.backup.material import keys
 
-COVERS = ("sloth/backup/selection.py", "sloth/health/backups.py")
+COVERS = ("sloth/backup/volume_selection.py", "sloth/health/backups.py")
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
 

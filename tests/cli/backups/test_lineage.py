@@ -9,13 +9,13 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.backup.catalogue import catalogue, choose_backup, find_backup
+from sloth.backup.integrity import list_intact_volume_backups
 from sloth.backup.keys import append_signature
 from sloth.backup.lineage import read_lineages, start_lineage, store_lineage, with_lineage
-from sloth.backup.places import DirectoryLocation
 from sloth.backup.pruning import plan_pruning
-from sloth.backup.record import UnfinishedRestore, get_initial_lineage, record_after_delete, with_keys
-from sloth.backup.state import list_intact_volume_backups
-from sloth.cluster.claims.copies import read_volume_backups_at
+from sloth.backup.state_entries import UnfinishedRestore, get_initial_lineage, record_after_delete, with_keys
+from sloth.backup.storage import DirectoryLocation
+from sloth.cluster.volume_restore.backup_choice import read_volume_backups_at
 from sloth.errors import SlothError
 from sloth.model.record import Record
 from tests.unit.backup.material import keys

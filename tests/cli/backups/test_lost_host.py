@@ -7,15 +7,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.claims import clients
-from sloth.cluster.claims.request import ClaimResult
+from sloth.cluster.volume_restore import clients
+from sloth.cluster.volume_restore.request import ClaimResult
 from sloth.health.observation import Observation, Site, Visit
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
 from tests.cli.backups.database import CLAIM
 from tests.cli.backups.test_wal import database, stack, unstarted  # noqa: F401
 
-COVERS = ("sloth/cluster/claims/clients.py", "sloth/cluster/volume_loss.py", "sloth/operations/recover/actions.py")
+COVERS = ("sloth/cluster/volume_restore/clients.py", "sloth/cluster/volume_loss.py", "sloth/operations/recover/actions.py")
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
 RESTORE = f"sloth volumes restore {CLAIM}"

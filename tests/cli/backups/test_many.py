@@ -9,11 +9,16 @@ import pytest
 
 from sloth.backup.keys import append_signature
 from sloth.backup.names import build_backup_name
-from sloth.backup.places import DirectoryLocation
 from sloth.backup.retention import HOUR
+from sloth.backup.storage import DirectoryLocation
 from tests.unit.backup.material import keys
 
-COVERS = ("sloth/backup/search.py", "sloth/backup/recent.py", "sloth/backup/inventory.py", "sloth/cluster/claims/copies.py")
+COVERS = (
+    "sloth/backup/search.py",
+    "sloth/backup/recent.py",
+    "sloth/backup/inventory.py",
+    "sloth/cluster/volume_restore/backup_choice.py",
+)
 
 pytestmark = pytest.mark.needs("openssl", "jq")
 RESTORE = "volumes restore default/db --yes"

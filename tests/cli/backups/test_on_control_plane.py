@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.on_control_plane import STORED, build_listing_command
+from sloth.backup.control_plane_storage import STORED, build_listing_command
 from sloth.backup.recent import read_recent_backups
 from sloth.backup.scripts import render_local_storage_script
 from sloth.backup.timer import OWN, UNITS
@@ -14,7 +14,7 @@ from sloth.config.load import load
 from tests.cli.backups.conftest import SERVER_UNIT
 
 COVERS = (
-    "sloth/backup/on_control_plane.py",
+    "sloth/backup/control_plane_storage.py",
     "sloth/backup/on_control_plane.sh",
     "sloth/backup/sloth-backup-room.service",
     "sloth/runtime/backup_location.py",

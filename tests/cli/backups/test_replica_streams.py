@@ -5,12 +5,12 @@ import tempfile
 from contextlib import ExitStack
 from types import SimpleNamespace
 
-from sloth.applications.streaming import drop_lost_slot, find_non_streaming_replicas
+from sloth.applications.replication_status import drop_lost_slot, find_non_streaming_replicas
 from tests.copies import ready
 from tests.kube.workloads.conftest import eventually
 from tests.postgres_server import AS_USER, Postgres
 
-COVERS = ("sloth/applications/streaming.py",)
+COVERS = ("sloth/applications/replication_status.py",)
 DATABASE = {"metadata": {"namespace": "shop", "name": "db"}, "status": {"currentPrimary": "db-1"}}
 LABELS = {"cnpg.io/cluster": "db", "cnpg.io/podRole": "instance"}
 PODS = [{"metadata": {"namespace": "shop", "name": name, "labels": LABELS}, "status": ready()} for name in ("db-1", "db-2")]

@@ -14,12 +14,12 @@ from sloth.backup import node_files, scripts
 from sloth.backup.catalogue import catalogue
 from sloth.backup.keys import append_signature
 from sloth.backup.manifest import split_signature
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import with_installed_schedule
+from sloth.backup.state_entries import with_installed_schedule
+from sloth.backup.storage import DirectoryLocation
 from sloth.backup.timer import OWN, UNITS
 from sloth.health.metrics import BACKUP_PROBE, CLAIMS_PROBE
 from sloth.model.facts import Facts
-from sloth.operations.backup.reporting import format_backup_status
+from sloth.operations.backup.metrics_reporting import format_backup_status
 from tests.cli.backups.conftest import SERVER_UNIT
 from tests.cli.volumes.conftest import HOSTNAME, affinity
 from tests.kube.workloads.conftest import eventually
@@ -28,12 +28,12 @@ from tests.unit.commands import toy_state
 from tests.unpacking import read_copy
 
 COVERS = (
-    "sloth/phases/backup_schedule.py",
+    "sloth/phases/backup/schedule.py",
     "sloth/operations/backup/action_schedule.py",
     "sloth/operations/backup/command_schedule.py",
     "sloth/operations/backup/phase_schedule.py",
-    "sloth/operations/backup/reporting.py",
-    "sloth/operations/backup/phase_sent.py",
+    "sloth/operations/backup/metrics_reporting.py",
+    "sloth/operations/backup/phase_uploaded_backups.py",
     "sloth/backup/timer.py",
     "sloth/backup/node_files.py",
     "sloth/backup/scripts.py",

@@ -9,8 +9,8 @@ import pytest
 
 from sloth.backup.keys import append_signature, generate_backup_keys
 from sloth.backup.names import MARK, parse_backup_time
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import with_keys
+from sloth.backup.state_entries import with_keys
+from sloth.backup.storage import DirectoryLocation
 from sloth.errors import StateError
 from tests.unit.backup.material import keys
 from tests.unpacking import pack_in_earlier_format
@@ -18,7 +18,7 @@ from tests.unpacking import pack_in_earlier_format
 COVERS = (
     "sloth/operations/backup/action_prune.py",
     "sloth/operations/backup/command_prune.py",
-    "sloth/operations/backup/prune_reading.py",
+    "sloth/operations/backup/prune_damage_check.py",
     "sloth/operations/backup/prune_unattended.py",
     "sloth/operations/backup/action_list.py",
     "sloth/operations/backup/command_list.py",
@@ -28,11 +28,11 @@ COVERS = (
     "sloth/operations/backup/command_verify.py",
     "sloth/operations/backup/phase_verify.py",
     "sloth/operations/backup/table.py",
-    "sloth/backup/state.py",
+    "sloth/backup/integrity.py",
     "sloth/backup/pruning.py",
-    "sloth/backup/agreed_keep.py",
+    "sloth/backup/confirmed_retention.py",
     "sloth/backup/inventory.py",
-    "sloth/runtime/volume_copies.py",
+    "sloth/runtime/volume_backups.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")

@@ -24,7 +24,12 @@ from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 from tests.unpacking import require_packers
 
-COVERS = ("sloth/backup/wal", "sloth/cluster/claims/newer_rows.py", "addons/postgres", "docs/reference/backup-databases.md")
+COVERS = (
+    "sloth/backup/wal",
+    "sloth/cluster/volume_restore/newer_database_warnings.py",
+    "addons/postgres",
+    "docs/reference/backup-databases.md",
+)
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
 
@@ -358,7 +363,7 @@ def test_log_in_a_bucket_is_restored(shop, unstarted, data, restore, aws, monkey
         unstarted.write(note)
         unstarted.ship()
     if is_relayed:
-        monkeypatch.setattr("sloth.backup.places.BucketLocation.presign", lambda *_: None)
+        monkeypatch.setattr("sloth.backup.storage.BucketLocation.presign", lambda *_: None)
     assert restore(is_gone=True)[0] == list("abc")
 
 

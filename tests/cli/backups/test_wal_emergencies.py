@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
+from sloth.addon_manager.render import DATABASE, MAJOR
 from sloth.applications.postgres import render_database
 from sloth.backup.scripts import RUN, render_template
-from sloth.catalogue.render import DATABASE, MAJOR
 from tests.cli.backups.database import CLAIM
 from tests.cli.backups.test_wal import count_backups, database, refuse, restore, stack, unstarted  # noqa: F401
 from tests.kube.workloads.conftest import eventually
@@ -19,7 +19,7 @@ from tests.postgres_server import read_released_scripts, show_released
 COVERS = (
     "sloth/backup/wal",
     "addons/postgres",
-    "sloth/cluster/claims/databases.py",
+    "sloth/cluster/volume_restore/databases.py",
     "sloth/operations/backup/verify_wal.py",
     "sloth/operations/volumes/database_copy.py",
 )
@@ -167,9 +167,9 @@ def test_restore_fails_while_the_database_does_not_start(shop, database, envelop
     [server] = (item for item in render_database("db", "default", {}, {}) if item["kind"] == "StatefulSet")
     shop.storage.client.create(server)  # no controller gives it a pod
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.cluster.claims.databases._MAX_SECONDS_STALLED", 0)
+        patch.setattr("sloth.cluster.volume_restore.databases._MAX_SECONDS_STALLED", 0)
         assert run() == "volumes/database-not-ready"
-    monkeypatch.setattr("sloth.cluster.claims.databases.sleep", interrupt)
+    monkeypatch.setattr("sloth.cluster.volume_restore.databases.sleep", interrupt)
     assert run() == "run/interrupted"
 
 

@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import (
+from sloth.backup.key_rotation import generate_successor_keys, with_successor_keys
+from sloth.backup.state_entries import (
     get_current_keys,
     get_keyring,
     lacks_private_key,
@@ -14,26 +15,25 @@ from sloth.backup.record import (
     with_keys,
     without_private_keys,
 )
-from sloth.backup.rotation import generate_successor_keys, with_successor_keys
-from sloth.model.missed import BACKUP_KEY, clear_missed_changes
+from sloth.model.missed_changes import BACKUP_KEY, clear_missed_changes
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.runtime.sync import catch_up
-from sloth.runtime.sync.private_parts import remove_local_data, restore_local_data
+from sloth.runtime.state_sync import catch_up
+from sloth.runtime.state_sync.local_only_data import remove_local_data, restore_local_data
+from sloth.state.backends import open_state_store
 from sloth.state.export_file import Export
-from sloth.state.places import open_state_store
 from tests.cli.test_two_computers import Computer
 from tests.unit.backup.material import keys, list_opened
 
 COVERS = (
     "sloth/runtime/backup_trust.py",
     "sloth/runtime/backup_files.py",
-    "sloth/runtime/sync/private_parts.py",
-    "sloth/phases/backup_schedule.py",
-    "sloth/backup/record.py",
+    "sloth/runtime/state_sync/local_only_data.py",
+    "sloth/phases/backup/schedule.py",
+    "sloth/backup/state_entries.py",
     "sloth/operations/state/actions.py",
-    "sloth/operations/state/first_key.py",
-    "sloth/runtime/sync/catch_up.py",
+    "sloth/operations/state/first_backup_key.py",
+    "sloth/runtime/state_sync/catch_up.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")
@@ -43,7 +43,7 @@ PLAIN = "--show-secrets --yes"
 @pytest.fixture
 def team(shop, world, sloth, monkeypatch):
     """The owner's export makes the key, after the colleague has got the state."""
-    monkeypatch.setattr("sloth.operations.state.first_key.generate_backup_keys", lambda _: keys())
+    monkeypatch.setattr("sloth.operations.state.first_backup_key.generate_backup_keys", lambda _: keys())
     world.state.save(replace(world.state.load(), backup={}))
     owner, colleague = Computer(world, sloth, "data"), Computer(world, sloth, "desktop")
     owner.must(f"state export first.json {PLAIN}")
@@ -107,7 +107,7 @@ def test_colleagues_rotation_reaches_the_owner(team, data):
 
 
 def test_export_warns_if_the_nodes_do_not_get_its_key(shop, world, sloth, monkeypatch):
-    monkeypatch.setattr("sloth.operations.state.first_key.generate_backup_keys", lambda _: keys())
+    monkeypatch.setattr("sloth.operations.state.first_backup_key.generate_backup_keys", lambda _: keys())
     world.state.save(replace(world.state.load(), backup={}))
     owner, colleague = Computer(world, sloth, "data"), Computer(world, sloth, "desktop")
     with colleague.open_run() as context:

@@ -2,8 +2,8 @@
 
 import pytest
 
+from sloth.addon_manager import definition
 from sloth.backup.names import ARCHIVE
-from sloth.catalogue import folder
 from sloth.testing.kube import FakeKube
 from tests.cli.entries.typist import Somebody
 from tests.kube.addons.toy import AddonWorld, only_hello
@@ -38,7 +38,7 @@ def demo(place, somebody, monkeypatch):
 @pytest.fixture
 def greeted(place, somebody, monkeypatch):
     """A cluster with the addon `hello`, whose spec does not name it any more."""
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
     only_hello(place, monkeypatch)
     with FakeKube() as server:
         somebody.world = AddonWorld(place).install(monkeypatch).served(server, monkeypatch)
@@ -47,7 +47,7 @@ def greeted(place, somebody, monkeypatch):
         somebody.works("sloth up")
         somebody.world.addons("[]")
         yield somebody
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
 
 
 @pytest.fixture

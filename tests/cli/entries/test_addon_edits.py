@@ -4,7 +4,7 @@ import pytest
 
 from sloth.config.edit_addons import disable_addon, enable_addons
 from sloth.config.load import load
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet.spec_source import list_unapplied_edits
 from sloth.kube import Client

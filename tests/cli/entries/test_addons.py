@@ -44,7 +44,7 @@ def test_an_addon_without_what_it_requires(greeted):
     folder = greeted.world.directory / "addons" / "hello" / "addon.yaml"
     folder.write_text(folder.read_text() + "requires: [storage]\n")
     greeted.world.addons("[hello]")
-    from sloth.catalogue.folder import load_addon
+    from sloth.addon_manager.definition import load_addon
 
     load_addon.cache_clear()
     greeted.fails("sloth validate", "config/addon-requires")
@@ -54,7 +54,7 @@ def test_an_addon_without_what_it_requires(greeted):
 
 def newest(greeted, text):
     """Have the catalogue offer another newest version."""
-    from sloth.catalogue.folder import load_addon
+    from sloth.addon_manager.definition import load_addon
 
     folder = greeted.world.directory / "addons" / "hello" / "addon.yaml"
     folder.write_text(folder.read_text().replace("versions: [", f"versions: [{text}, "))
@@ -79,10 +79,10 @@ def test_an_addon_that_does_not_work_yet(greeted, monkeypatch):
     folder = greeted.world.directory / "addons" / "hello" / "addon.yaml"
     given = folder.read_text()
     folder.write_text(given + "ready: [{get: kube-system/hello:80/healthz}]\n")
-    from sloth.catalogue.folder import load_addon
+    from sloth.addon_manager.definition import load_addon
 
     load_addon.cache_clear()
-    monkeypatch.setattr("sloth.catalogue.live.FAIL_TIMEOUT", 0.0)
+    monkeypatch.setattr("sloth.addon_manager.installer.FAIL_TIMEOUT", 0.0)
     greeted.world.addons("[hello]")
     greeted.fails("sloth addons apply hello", "addons/not-ready")
     folder.write_text(given)

@@ -8,21 +8,21 @@ from pathlib import Path
 import pytest
 
 from sloth.backup.names import ARCHIVE
-from sloth.backup.record import UnfinishedRestore, get_keyring, with_keys, with_unfinished_restore
+from sloth.backup.state_entries import UnfinishedRestore, get_keyring, with_keys, with_unfinished_restore
 from tests.unit.backup.material import keys
 from tests.unit.commands import member_flow
 from tests.unit.commands.restore_flow import SERVERS
 
 COVERS = (
-    "sloth/operations/upgrade/phase_look.py",
-    "sloth/operations/upgrade/target.py",
+    "sloth/operations/upgrade/phase_inspect.py",
+    "sloth/operations/upgrade/target_version.py",
     "sloth/operations/upgrade/phase_begin.py",
     "sloth/operations/upgrade/halt.py",
     "sloth/operations/upgrade/command.py",
     "sloth/backup/catalogue.py",
-    "sloth/backup/trusted.py",
+    "sloth/backup/manifest_trust.py",
     "sloth/cluster/plan_file.py",
-    "sloth/cluster/versions.py",
+    "sloth/cluster/node_versions.py",
     "sloth/operations/state/actions.py",
 )
 

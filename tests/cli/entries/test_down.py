@@ -1,8 +1,8 @@
 """The entries about Crossplane."""
 
-from sloth.phases import crossplane_guard
+from sloth.phases.addons import crossplane_guard
 
-COVERS = ("sloth/phases/crossplane_guard.py", "sloth/cluster/down_action.py")
+COVERS = ("sloth/phases/addons/crossplane_guard.py", "sloth/cluster/down_action.py")
 
 
 def test_cluster_stays_while_crossplane_manages_something(demo, monkeypatch):

@@ -14,7 +14,7 @@ from tests.unit.commands.toy_update import override
 from tests.unit.commands.world import ToyProvider
 
 COVERS = (
-    "sloth/config/reader.py",
+    "sloth/config/yaml_reader.py",
     "sloth/config/load.py",
     "sloth/cluster/target_filter.py",
     "sloth/operations/nodes/action_add_remove.py",

@@ -3,9 +3,9 @@
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.pulumi.faults import translate_failure
+from sloth.pulumi.error_translation import translate_failure
 
-COVERS = ("sloth/pulumi/faults.py",)
+COVERS = ("sloth/pulumi/error_translation.py",)
 
 # Texts of clouds, as sloth reads them.
 CLOUDS = {

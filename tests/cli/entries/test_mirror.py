@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.layout import Variant
+from sloth.artifacts.blob_store import Stored
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.store import Stored
+from sloth.artifacts.mirror_layout import Variant
 from sloth.model.artifact import Need
 from tests.unit.commands.toy import Toy
 
-COVERS = ("sloth/operations/mirror", "sloth/artifacts/mirror.py", "sloth/artifacts/from_mirror.py")
+COVERS = ("sloth/operations/mirror", "sloth/artifacts/mirror.py", "sloth/artifacts/external_mirror.py")
 
 TOOL = Need(name="tool", version="v1", kind="binary", path="/usr/bin/tool")
 

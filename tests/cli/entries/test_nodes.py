@@ -15,10 +15,10 @@ from tests.unit.commands import member_flow, toy_api
 from tests.unit.commands.toy import HANDLERS
 
 COVERS = (
-    "sloth/phases/new_host.py",
+    "sloth/phases/hosts/preflight.py",
     "sloth/phases/host_requirements.py",
-    "sloth/phases/host_use.py",
-    "sloth/phases/latency.py",
+    "sloth/phases/host_ownership.py",
+    "sloth/phases/mesh/latency.py",
     "sloth/ssh/errors.py",
 )
 

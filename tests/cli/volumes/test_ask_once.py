@@ -4,23 +4,23 @@ import json
 
 import pytest
 
-from sloth.cluster import consent
+from sloth.cluster import data_loss_consent
 from tests.answers import answer_questions
 from tests.cli.volumes.test_guard import REFUSED, failure, machine, state
 from tests.screen import run_on_screen
 
 COVERS = (
-    "sloth/cluster/consent.py",
+    "sloth/cluster/data_loss_consent.py",
     "sloth/cluster/volume_loss.py",
     "sloth/cluster/up_action.py",
-    "sloth/cluster/change/question.py",
+    "sloth/cluster/change/confirm.py",
     "sloth/cluster/change/review.py",
     "sloth/cluster/change/run.py",
-    "sloth/cluster/change/run_turns.py",
-    "sloth/phases/addon_losses.py",
-    "sloth/phases/addons.py",
-    "sloth/phases/lost_pods.py",
-    "sloth/phases/volume_guard.py",
+    "sloth/cluster/change/run_batches.py",
+    "sloth/phases/addons/losses.py",
+    "sloth/phases/addons/apply.py",
+    "sloth/phases/nodes/lost_pods.py",
+    "sloth/phases/volumes/guard.py",
 )
 
 SET = """
@@ -56,8 +56,8 @@ def replicas(storage):
 
 def after_the_list(monkeypatch, then):
     """Call `then` once the run has listed its losses."""
-    real = consent.digest_losses
-    monkeypatch.setattr(consent, "digest_losses", lambda texts: then() or real(texts))
+    real = data_loss_consent.digest_losses
+    monkeypatch.setattr(data_loss_consent, "digest_losses", lambda texts: then() or real(texts))
 
 
 @pytest.fixture

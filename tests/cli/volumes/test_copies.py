@@ -6,31 +6,31 @@ from operator import call
 
 import pytest
 
-from sloth.backup.coverage import parse_claims
-from sloth.catalogue.render import LABEL
+from sloth.addon_manager.render import LABEL
+from sloth.backup.pvc_coverage import parse_claims
 from sloth.errors import KubernetesError
 from sloth.health.addons import list_observed_entries
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.kube import threads
-from sloth.model.copies import COPY_OF
+from sloth.model.os_updates import Updates
 from sloth.model.record import Record
+from sloth.model.replicated_volumes import COPY_OF
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.updates import Updates
-from sloth.phases.copies import await_switchover, wait_before_drain
-from sloth.phases.local_volumes import list_volumes
-from sloth.phases.rolling.checks import check_nodes
-from sloth.phases.rolling.overview import ObservedNode, Overview
+from sloth.phases.nodes.rolling.checks import check_nodes
+from sloth.phases.nodes.rolling.overview import ObservedNode, Overview
+from sloth.phases.replicated_volumes import await_switchover, wait_before_drain
+from sloth.phases.volumes.local_volumes import list_volumes
 from tests.copies import DATABASES, Copies
 
 COVERS = (
-    "sloth/model/copies.py",
-    "sloth/phases/copies.py",
-    "sloth/applications/streaming.py",
-    "sloth/health/applications/parts.py",
-    "sloth/cluster/claims/rebuild.py",
-    "sloth/operations/recover/copies.py",
-    "sloth/phases/remove_nodes.py",
-    "sloth/phases/volume_guard.py",
+    "sloth/model/replicated_volumes.py",
+    "sloth/phases/replicated_volumes.py",
+    "sloth/applications/replication_status.py",
+    "sloth/health/applications/workload_faults.py",
+    "sloth/cluster/volume_restore/rebuild.py",
+    "sloth/operations/recover/replicated_volumes.py",
+    "sloth/phases/nodes/remove.py",
+    "sloth/phases/volumes/guard.py",
     "sloth/health/volumes.py",
 )
 
@@ -47,10 +47,10 @@ def copies(world, storage, monkeypatch):
         made.set_ready("nodes", name, True)
     world.state.save(replace(world.state.load(), addons={"cloudnative-pg": "v1.31.0"}))
     world.host("cp-1").on(r"toy kubectl get deployments,daemonsets,statefulsets -A -l sloth.dev/addon .*", lambda *_: "")
-    monkeypatch.setattr("sloth.phases.addons.Addons.run", lambda _, cluster: _skip(cluster))
-    monkeypatch.setattr("sloth.cluster.claims.rebuild._REBUILD_SECONDS", 2.0)
-    monkeypatch.setattr("sloth.phases.copies._FAILOVER_SECONDS", 4.0)
-    monkeypatch.setattr("sloth.phases.copies._SWITCHOVER_SECONDS", 8.0)
+    monkeypatch.setattr("sloth.phases.addons.apply.Addons.run", lambda _, cluster: _skip(cluster))
+    monkeypatch.setattr("sloth.cluster.volume_restore.rebuild._REBUILD_SECONDS", 2.0)
+    monkeypatch.setattr("sloth.phases.replicated_volumes._FAILOVER_SECONDS", 4.0)
+    monkeypatch.setattr("sloth.phases.replicated_volumes._SWITCHOVER_SECONDS", 8.0)
     return made
 
 

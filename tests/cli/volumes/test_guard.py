@@ -5,21 +5,21 @@ import json
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.phases import volume_guard
+from sloth.phases.volumes import guard
 from tests.answers import answer_questions
 
 COVERS = (
-    "sloth/phases/volume_guard.py",
-    "sloth/phases/remove_nodes.py",
-    "sloth/phases/leave_check.py",
+    "sloth/phases/volumes/guard.py",
+    "sloth/phases/nodes/remove.py",
+    "sloth/phases/nodes/leave_check.py",
     "sloth/cluster/volume_loss.py",
-    "sloth/cluster/consent.py",
+    "sloth/cluster/data_loss_consent.py",
     "sloth/cluster/down_action.py",
     "sloth/cluster/remove_first.py",
     "sloth/cluster/change/review.py",
-    "sloth/cluster/change/question.py",
+    "sloth/cluster/change/confirm.py",
     "sloth/cluster/change/run.py",
-    "sloth/cluster/change/run_turns.py",
+    "sloth/cluster/change/run_batches.py",
     "sloth/operations/recover/actions.py",
 )
 
@@ -147,7 +147,7 @@ def test_silent_api_refuses_a_removal_but_not_down(world, storage, sloth, envelo
     def fail(*_, **__):
         raise ConnectError("kube/route-lost", "the API does not respond", hint="sloth health")
 
-    monkeypatch.setattr(volume_guard, "list_volumes", fail)
+    monkeypatch.setattr(guard, "list_volumes", fail)
     before = state(world, storage)
     assert failure(envelope("nodes", "remove", "work-2", "--yes")) == (15, "volumes/unknown")
     assert state(world, storage) == before

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.names import build_volume_filename, make_kept_volume_name
-from sloth.backup.record import get_keyring, with_keys
+from sloth.backup.state_entries import get_keyring, with_keys
 from sloth.backup.volumes import list_kept_volumes
 from sloth.errors import Interrupted, StateError
 from sloth.model.volume import VolumeCopy
@@ -21,11 +21,11 @@ from tests.unpacking import let_toys_unpack
 
 COVERS = (
     "sloth/cluster/keep_volumes.py",
-    "sloth/phases/kept_volumes.py",
-    "sloth/phases/unfinished.py",
+    "sloth/phases/volumes/kept_volumes.py",
+    "sloth/phases/unfinished_operations.py",
     "sloth/backup/volumes.py",
     "sloth/runtime/backup_files.py",
-    "sloth/runtime/volume_copies.py",
+    "sloth/runtime/volume_backups.py",
 )
 
 REPLACE = ("nodes", "replace", "work-1", "--keep-volumes", "--yes")
@@ -62,7 +62,7 @@ def orders(world, storage, monkeypatch):
     monkeypatch.setattr(toy, "HANDLERS", [*HANDLERS, *toy.HANDLERS])
     for host in world.living().values():
         host.handlers[:0] = [(re.compile(pattern, re.DOTALL), handler) for pattern, handler in HANDLERS]
-    monkeypatch.setattr("sloth.runtime.volume_job.back_up_volume", copy_volume)
+    monkeypatch.setattr("sloth.runtime.volume_backup_job.back_up_volume", copy_volume)
     monkeypatch.setattr("sloth.cluster.keep_volumes.generate_backup_keys", lambda _: keys())
     storage.local("orders", "work-1")
     world.host("work-1").facts["data"] = "orders"

@@ -3,11 +3,11 @@
 import pytest
 
 from sloth.kube import Client
-from sloth.phases.local_volumes import list_volumes
+from sloth.phases.volumes.local_volumes import list_volumes
 from sloth.testing.kube import FakeKube
 from tests.cli.volumes.conftest import HOSTNAME, Storage, affinity
 
-COVERS = ("sloth/phases/local_volumes.py", "sloth/model/volume.py")
+COVERS = ("sloth/phases/volumes/local_volumes.py", "sloth/model/volume.py")
 
 FOLDER = {"local": {"path": "/data"}}
 HERE = affinity("work-1")

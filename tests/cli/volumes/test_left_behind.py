@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from sloth.model.volume import Volume
-from sloth.phases.clean import CleanedHost
+from sloth.phases.hosts.uninstall import CleanedHost
 
 COVERS = (
-    "sloth/phases/volume_views.py",
-    "sloth/phases/local_volumes.py",
-    "sloth/model/volume_view.py",
+    "sloth/phases/volumes/views.py",
+    "sloth/phases/volumes/local_volumes.py",
+    "sloth/model/volume_status.py",
     "sloth/health/volumes.py",
 )
 

@@ -5,22 +5,22 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.notices import list_addon_warnings
+from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec, ClusterSpec, HostSpec, PoolSpec
-from sloth.node_setup.disks import list_volume_root_dirs
-from sloth.phases.longhorn import remove_node_from_longhorn
-from sloth.phases.rolling.batches import split_into_batches
-from sloth.phases.rolling.checks import map_pool_limits
-from sloth.phases.rolling.overview import parse_overview
+from sloth.node_setup.data_disks import list_volume_root_dirs
+from sloth.phases.nodes.rolling.batches import split_into_batches
+from sloth.phases.nodes.rolling.checks import map_pool_limits
+from sloth.phases.nodes.rolling.overview import parse_overview
+from sloth.phases.volumes.longhorn import remove_node_from_longhorn
 from tests.longhorn import Longhorn
 from tests.unit.distributions.kubeadm.clusters import cluster
 
 COVERS = (
-    "sloth/phases/longhorn.py",
-    "sloth/catalogue/longhorn",
-    "sloth/phases/rolling/batches.py",
-    "sloth/phases/rolling/checks.py",
+    "sloth/phases/volumes/longhorn.py",
+    "sloth/addon_manager/longhorn",
+    "sloth/phases/nodes/rolling/batches.py",
+    "sloth/phases/nodes/rolling/checks.py",
 )
 
 WORKERS = ("work-1", "work-2")

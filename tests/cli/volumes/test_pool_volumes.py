@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-COVERS = ("sloth/phases/pool_volumes.py", "sloth/cluster/aftermath.py", "sloth/model/gone_node.py")
+COVERS = ("sloth/phases/volumes/pool_volumes.py", "sloth/cluster/lost_volumes.py", "sloth/model/lost_node_hints.py")
 
 
 @pytest.fixture(autouse=True)

@@ -8,11 +8,11 @@ from tests.cli.volumes.conftest import affinity
 
 COVERS = (
     "sloth/operations/volumes",
-    "sloth/phases/claim_pods.py",
-    "sloth/phases/volume_views.py",
-    "sloth/runtime/volume_views.py",
+    "sloth/phases/volumes/claim_pods.py",
+    "sloth/phases/volumes/views.py",
+    "sloth/runtime/volume_inventory.py",
     "sloth/health/volumes.py",
-    "sloth/model/volume_view.py",
+    "sloth/model/volume_status.py",
 )
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.pulumi import patience
+from sloth.pulumi import retry
 from tests.clouds import fakes
 from tests.clouds.adapter.world import World, until
 from tests.clouds.plugins import CLOUDS
@@ -19,10 +19,10 @@ from tests.clouds.plugins import CLOUDS
 @pytest.fixture(scope="session")
 def tool():
     """Path and version of the pinned command line; had at once where the store has it."""
-    from sloth.pulumi import tool
+    from sloth.pulumi import cli_binary
     from sloth.pulumi.install import install_pulumi_cli
 
-    return str(install_pulumi_cli()), tool.VERSION
+    return str(install_pulumi_cli()), cli_binary.VERSION
 
 
 @pytest.fixture(scope="session")
@@ -63,7 +63,7 @@ def _served(world, tmp_path, monkeypatch):
     scratch.mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
     monkeypatch.setattr(tempfile, "tempdir", None)
-    monkeypatch.setattr(patience, "PAUSE", 0.05)
+    monkeypatch.setattr(retry, "PAUSE", 0.05)
     others = _children()  # of other modules' fixtures, in the same process
     with world.fake.serve() as attached:
         monkeypatch.setenv("PULUMI_DEBUG_PROVIDERS", attached)

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from sloth.engine.stop import Stop
-from sloth.model.names import NamePlan
+from sloth.model.dns_records import NamePlan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec
-from sloth.pulumi import notes
+from sloth.pulumi import success_marker
 from sloth.pulumi.command import Command
 from sloth.pulumi.machines import CloudMachines
 from sloth.pulumi.workspace import Engine
@@ -64,8 +64,8 @@ class Desk:
 
     def forget(self):
         """Go on at another machine, which shares the engine's state."""
-        for stack in notes.list_local_stacks(self.folder / "work"):
-            notes.clear_success_marker(self.folder / "work", stack)
+        for stack in success_marker.list_local_stacks(self.folder / "work"):
+            success_marker.clear_success_marker(self.folder / "work", stack)
 
     def lose_state(self):
         """The engine's state and all notes are gone."""

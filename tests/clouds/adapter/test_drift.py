@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.pulumi import notes
+from sloth.pulumi import success_marker
 from sloth.pulumi.command import Command
 from sloth.pulumi.stack import PulumiStack
 from tests.clouds.adapter.test_dns import ABLE, PLAN, desk  # noqa: F401  a fixture
@@ -385,7 +385,7 @@ def warnings(world):
 def lose_state(world, item):
     with PulumiStack(world.engine, world.cloud).editing() as stored:
         stored[:] = [resource for resource in stored if (resource["type"], resource.get("id")) != (item.token, item.id)]
-    notes.clear_success_marker(world.engine.work, world.cloud)
+    success_marker.clear_success_marker(world.engine.work, world.cloud)
 
 
 def test_a_private_server_is_not_updated_for_what_its_import_cannot_read(elsewhere):

@@ -8,8 +8,8 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.cluster import rehearsal
-from sloth.cluster.change import run_turns
+from sloth.cluster import dry_run
+from sloth.cluster.change import run_batches
 from sloth.errors import ConfigError
 from sloth.model.command_needs import Command
 from sloth.operations.health import drift_action
@@ -38,7 +38,7 @@ def fake(tool, tmp_path, monkeypatch):
     monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
     monkeypatch.setenv("HCLOUD_TOKEN", "hcloud-token-k2Jx81q")
     monkeypatch.setattr(Command, "fetches", False)
-    for module, name in ((rehearsal, "list_phases"), (run_turns, "list_phases"), (drift_action, "phases")):
+    for module, name in ((dry_run, "list_phases"), (run_batches, "list_phases"), (drift_action, "phases")):
         monkeypatch.setattr(module, name, without_nodes(getattr(module, name)))
     fake = Fake()
     with fake.serve() as attached:

@@ -8,8 +8,8 @@ from sloth.errors import MachinesError
 from sloth.model.options import Options
 from sloth.model.phase import ChoosePlacements, MakeMachines, SurveyMachines
 from sloth.model.plan import Plan
-from sloth.phases.machines import Machines
-from sloth.phases.preflight import Preflight
+from sloth.phases.machines.create import Machines
+from sloth.phases.machines.preflight import Preflight
 from sloth.runtime.logins import generate_ssh_key
 from sloth.runtime.spec import state_of
 from tests.clouds.adapter.test_drift_commands import fake, sloth  # noqa: F401  a fixture

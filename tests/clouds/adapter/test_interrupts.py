@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import Interrupted
-from sloth.pulumi import holders, program, supervise
+from sloth.pulumi import lock_holders, program, supervise
 from tests.clouds.adapter.world import PASSPHRASE, TOKEN, USER_DATA, aside, failing, until
 
 
@@ -179,7 +179,7 @@ def test_a_living_run_is_waited_for(world, tmp_path):
 
 
 def test_a_run_that_does_not_end_or_works_elsewhere_is_named(world, monkeypatch):
-    monkeypatch.setattr(holders, "LOCK_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr(lock_holders, "LOCK_WAIT_SECONDS", 0.0)
     lock(world, 1, host="another-host")
     error = failing(world.up)
     assert (error.code, error.exit) == ("engine/locked", 16)

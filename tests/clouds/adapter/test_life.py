@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.pulumi import layout, notes
+from sloth.pulumi import stack_layout, success_marker
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes.hcloud import JOINED, ROUTE, SERVER
 
@@ -58,7 +58,7 @@ def test_a_server_that_somebody_deleted_comes_again(world):
     for known in (True, False):
         lose(world, "work-1")
         if not known:
-            notes.clear_success_marker(world.folder / "work", "hcloud")
+            success_marker.clear_success_marker(world.folder / "work", "hcloud")
         world.calls()
         world.up()
         assert sorted(world.calls()) == [("Create", "work-1"), ("Create", "work-1-network")]
@@ -68,7 +68,7 @@ def test_all_servers_lost_and_nothing_known_here_come_again(world, monkeypatch):
     """Where the user says that it is so."""
     world.begin()
     world.fake.items.clear()
-    notes.clear_success_marker(world.folder / "work", "hcloud")
+    success_marker.clear_success_marker(world.folder / "work", "hcloud")
     monkeypatch.setenv("SLOTH_ALL_IS_GONE", "1")
     world.up()
     assert world.servers() == ["control-1", "work-1", "work-2"]
@@ -91,7 +91,7 @@ def test_a_token_of_another_project_neither_makes_machines_again_nor_forgets_the
     mine, world.fake.items = world.fake.items, {}
     for known in (True, False):
         if not known:
-            notes.clear_success_marker(world.folder / "work", "hcloud")
+            success_marker.clear_success_marker(world.folder / "work", "hcloud")
         for act in (world.up, world.down, lambda: world.machines().leftovers()):
             error = failing(act)
             assert (error.code, error.exit) == ("cloud/nothing-there", 11)
@@ -171,7 +171,7 @@ def test_replacing_a_network_is_refused_before_anything_changes(world):
 
 def test_many_servers_are_spread_over_stacks(world, monkeypatch):
     """One stack has room for two here. The plan of servers whose network is not there yet is one without ids."""
-    monkeypatch.setattr(layout, "STACK_SIZE", 2)
+    monkeypatch.setattr(stack_layout, "STACK_SIZE", 2)
     world.work = 4
     machines = world.machines()
     changes = machines.preview(world.requests(machines), ())
@@ -185,7 +185,7 @@ def test_many_servers_are_spread_over_stacks(world, monkeypatch):
     assert list(machines.preview(world.requests(machines), ())) == []
     assert world.calls() == []
     leave = [name for name, place in world.record.placements("hcloud").items() if place["stack"] == 2]
-    notes.clear_success_marker(world.folder / "work", "hcloud-2")  # as a run that is cut off leaves it
+    success_marker.clear_success_marker(world.folder / "work", "hcloud-2")  # as a run that is cut off leaves it
     (world.folder / "work" / "Pulumi.hcloud-2.yaml").unlink()  # and as another machine has it
     world.delete(*leave)
     assert world.servers() == sorted(set(world.names) - set(leave))

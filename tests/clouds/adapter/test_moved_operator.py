@@ -11,7 +11,7 @@ import pytest
 
 from sloth.clouds import public_address
 from sloth.cluster import down_action
-from sloth.cluster.release import CloudResources
+from sloth.cluster.controller_resources import CloudResources
 from sloth.errors import ConfigError, ConnectError
 from sloth.model.options import Options
 from sloth.model.secret import Secret

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from sloth.model.originals import with_created_resources
+from sloth.model.created_resources import with_created_resources
 from tests.clouds.adapter.test_ownership import VOLUMES, begin, down
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes import aws, azure, digitalocean, gcp, hcloud, linode, openstack, rest, vultr

@@ -10,9 +10,9 @@ import pytest
 
 from sloth import registry
 from sloth.cluster import down_action
-from sloth.cluster.release import CloudResources
+from sloth.cluster.controller_resources import CloudResources
 from sloth.files.paths import cache_dir
-from sloth.phases import current_ssh_key
+from sloth.phases.machines import current_ssh_key
 from sloth.pulumi.machines import CloudMachines
 from tests.cli.test_takeover import GIVEN, cheap_keys, export_as_earlier_release, move, refusal, run, works  # noqa: F401  fixtures
 from tests.clouds.adapter.test_life import lose
@@ -102,7 +102,7 @@ def test_a_fresh_ssh_key_replaces_no_server(elsewhere, tmp_path, monkeypatch):
 
     monkeypatch.setattr(current_ssh_key, "_is_key_confirmed", lambda *_: False)
     ensure = current_ssh_key.ensure_current_ssh_key
-    monkeypatch.setattr("sloth.phases.machines.ensure_current_ssh_key", lambda *given, **_: ensure(*given, restores=True))
+    monkeypatch.setattr("sloth.phases.machines.create.ensure_current_ssh_key", lambda *given, **_: ensure(*given, restores=True))
     world.host("cp-1").handlers.insert(0, (re.compile(".*(authorized_keys|RevokedKeys).*", re.DOTALL), lambda *_: ""))
     assert "0 to replace, 0 to delete" in works("plan", "--verbose")
     works("up", "--yes")

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.identity import ensure_cluster_identity
-from sloth.model.originals import with_created_resources
+from sloth.model.cluster_id import ensure_cluster_identity
+from sloth.model.created_resources import with_created_resources
 from sloth.model.ownership import Deletion
 from sloth.model.record import Record
 from sloth.pulumi.stack import PulumiStack

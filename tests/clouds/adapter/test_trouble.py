@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from sloth.pulumi import patience
+from sloth.pulumi import retry
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes.hcloud import SERVER
 
@@ -64,7 +64,7 @@ def test_a_deletion_that_is_refused_while_something_is_in_use_is_tried_again(wor
 
 def test_a_deletion_that_stays_refused_says_what_is_in_the_way(world, monkeypatch):
     world.begin()
-    monkeypatch.setattr(patience, "TRIES", 2)
+    monkeypatch.setattr(retry, "TRIES", 2)
     world.fake.faults.stubborn = {"network": 100}
     error = failing(world.down)
     assert error.code == "cloud/in-use"

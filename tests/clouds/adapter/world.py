@@ -24,8 +24,8 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec, PoolSpec
 from sloth.pulumi.command import Command
-from sloth.pulumi.front import prepare_plugin_proxy
 from sloth.pulumi.machines import CloudMachines
+from sloth.pulumi.plugin_proxy import prepare_plugin_proxy
 from sloth.pulumi.workspace import Engine
 from sloth.runtime.price_list import find_prices
 from tests.clouds.fakes.hcloud import SERVER, Fake

@@ -19,7 +19,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.catalogue import choice
+from sloth.addon_manager import selection
 from sloth.clouds import public_address
 from sloth.errors import ConnectError
 from sloth.kube import Client, threads
@@ -27,14 +27,14 @@ from sloth.kube.connection import Connection
 from sloth.model.command_needs import Command
 from sloth.model.secret import Secret
 from sloth.model.step import Result
-from sloth.node_setup.nodes import CONTROL_PLANE_TAINT
-from sloth.phases import addons
-from sloth.phases.server import build_api_request
-from sloth.pulumi import patience
+from sloth.node_setup.node_settings import CONTROL_PLANE_TAINT
+from sloth.phases.addons import apply
+from sloth.phases.find_server import build_api_request
+from sloth.pulumi import retry
 from sloth.runtime import api_transport
 from sloth.ssh import session
-from sloth.ssh.silent import UnreachableNodes
-from sloth.state.in_files import StateFile
+from sloth.ssh.unreachable import UnreachableNodes
+from sloth.state.file_store import StateFile
 from sloth.testing.host import Unexpected
 from sloth.testing.kube import TOKEN
 from tests.clouds.nodes.shop import FIREWALL, HERE, SERVERS
@@ -121,14 +121,14 @@ def install_toys(patch):
     patch.setattr(ToyHost, "_shell", run_leniently)
     patch.setattr(world, "_is_key", lambda accepted, shown: True)  # no toy reads the one-time key in its user-data
     patch.setattr(registry, "distribution", lambda name: toy)
-    patch.setattr(choice, "catalogue", list)
+    patch.setattr(selection, "catalogue", list)
     address = os.environ.get("TEST_ADDRESS", HERE[0])
     patch.setattr(public_address, "ask", lambda services: address)
     patch.setattr(session, "SshTransport", lambda: BehindFirewall(nodes, address))
     patch.setattr(api_transport, "KubeTransport", lambda *_, **__: toy_api.ToyApi(nodes))
     patch.setattr(threads, "time", SimpleNamespace(sleep=lambda seconds: None))
     patch.setattr(Command, "fetches", False)
-    patch.setattr(patience, "PAUSE", 0.05)
+    patch.setattr(retry, "PAUSE", 0.05)
 
 
 def serve_addons(patch, url):
@@ -139,9 +139,9 @@ def serve_addons(patch, url):
 
         return build_api_request(title, server, cluster, work_at_fake, **how)
 
-    patch.setattr(addons, "build_api_request", order_at_fake)
+    patch.setattr(apply, "build_api_request", order_at_fake)
     for wait in ("await_object", "await_probe"):  # no pod runs here
-        patch.setattr(f"sloth.catalogue.live.{wait}", lambda *_, **__: None)
+        patch.setattr(f"sloth.addon_manager.installer.{wait}", lambda *_, **__: None)
 
 
 def kill_after_save(patch, last):

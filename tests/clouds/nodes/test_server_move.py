@@ -7,7 +7,7 @@ import signal
 import pytest
 import yaml
 
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.lock_file import read_lock
 
 OLD = "control-1"
 MOVES = {

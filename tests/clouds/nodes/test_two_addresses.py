@@ -7,8 +7,8 @@ import shutil
 
 import pytest
 
-from sloth.runtime.cloud_engine import read_pulumi_state
-from sloth.runtime.sync.packing import unpack_replica
+from sloth.runtime.pulumi import read_pulumi_state
+from sloth.runtime.state_sync.replica_format import unpack_replica
 from tests.clouds.nodes.shop import HERE
 from tests.clouds.runs.bed import NAME
 

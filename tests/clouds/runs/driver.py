@@ -32,8 +32,8 @@ LOADED = (
     "obstore",
     "sloth.pulumi.machines",
     "sloth.ssh.session",
-    "sloth.state.in_files",
-    "sloth.artifacts.ensure",
+    "sloth.state.file_store",
+    "sloth.artifacts.provisioning",
     "sloth.config.load",
     "sloth.runtime.context",
     "sloth.cluster.plan_table",
@@ -44,21 +44,21 @@ LOADED = (
 
 def cut() -> None:
     """Take out of the flow what needs nodes that answer, and take artifacts as they are."""
-    from sloth.cluster import rehearsal as planning
+    from sloth.cluster import dry_run as planning
     from sloth.cluster.change import planning as change_planning
-    from sloth.cluster.change import run_turns
-    from sloth.pulumi import machines, patience, supervise
+    from sloth.cluster.change import run_batches
+    from sloth.pulumi import machines, retry, supervise
 
-    whole = run_turns.list_phases
+    whole = run_batches.list_phases
 
     def list_phases(tools: Any, request: Any, *more: Any) -> Any:
         few = [each for each in request.list_phases(tools) if type(each).__name__ in PHASES]
         return whole(tools, replace(request, list_phases=lambda _: few), *more)
 
-    planning.list_phases = run_turns.list_phases = list_phases  # type: ignore[attr-defined, assignment]
+    planning.list_phases = run_batches.list_phases = list_phases  # type: ignore[attr-defined, assignment]
     change_planning._query_ready_nodes = lambda _context, wanted, *_: [lease.name for lease in wanted.leases]
     Command.fetches = False
-    patience.PAUSE = patience.BUSY_PAUSE = 0.05  # between deletions that are refused
+    retry.PAUSE = retry.BUSY_PAUSE = 0.05  # between deletions that are refused
     machines.STOP_TIMEOUT = supervise.STOP_TIMEOUT = 3.0  # for an engine that waits for a cloud that does not answer
 
 
@@ -79,9 +79,9 @@ def load() -> None:
 
 def _without_ids() -> None:
     """Create the cluster as releases before ids did: with an empty id, which is neither saved nor a tag."""
-    from sloth.model import identity
+    from sloth.model import cluster_id
 
-    identity._DIGITS = 0
+    cluster_id._DIGITS = 0
 
 
 def run(words: list[str]) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.backup.record import get_keyring, with_keys
+from sloth.backup.state_entries import get_keyring, with_keys
 from tests.clouds.runs.test_ownership import SPEC
 from tests.unit.commands.restore_flow import keys
 

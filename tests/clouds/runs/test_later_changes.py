@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.lock_file import read_lock
 from tests.clouds.adapter.test_obstacles import add_database
 from tests.clouds.fakes import hcloud
 from tests.clouds.runs.test_ownership import SPEC

@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.gitops.pace import ReconcileThrottle
-from sloth.gitops.rounds import reconcile_repeatedly
+from sloth.gitops.reconcile_loop import reconcile_repeatedly
+from sloth.gitops.throttle import ReconcileThrottle
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import Secret
 from tests.assistant.repository import git, isolate

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from sloth.pulumi import tool
+from sloth.pulumi import cli_binary
 from tests.clouds.adapter.world import World
 from tests.clouds.engine import TOOL
 from tests.clouds.fakes.vultr import Fake
@@ -15,7 +15,7 @@ from tests.clouds.fakes.vultr import Fake
 with TemporaryDirectory() as folder:
     options = {"volumes": [{"name": "data", "size": "100Gi"}]}
     shape = {"cloud": "vultr", "work": 2, "balancer": True, "options": options}
-    world = World(folder=Path(folder), tool=(str(TOOL), tool.VERSION), fake=Fake(), **shape)
+    world = World(folder=Path(folder), tool=(str(TOOL), cli_binary.VERSION), fake=Fake(), **shape)
     with world.fake.serve() as attached:
         os.environ.update(PULUMI_DEBUG_PROVIDERS=attached, VULTR_API_KEY="valid")
         world.up()

@@ -3,7 +3,7 @@
 import os
 import time
 
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
 from sloth.model.artifact import Delivery
 from tests.kube.addons.contract import delivery
 from tests.kube.addons.helm import helm
@@ -27,7 +27,7 @@ def test_each_node_is_asked_once_and_nothing_is_applied(tmp_path, monkeypatch, r
     monkeypatch.setattr("sloth.kube.threads.WIDE", WIDE)  # as users have them
     monkeypatch.setattr("sloth.kube.threads.time", time)
     for wait in ("await_object", "await_probe"):  # no pod runs here
-        monkeypatch.setattr(f"sloth.catalogue.live.{wait}", lambda *_, **__: None)
+        monkeypatch.setattr(f"sloth.addon_manager.installer.{wait}", lambda *_, **__: None)
     world.addons(EIGHT)
     parts = [delivery(each, tmp_path / "files") for each in chosen(load(world.options).spec, MINOR)]
     images, files = sum((each.artifacts for each in parts), ()), sum((each.files for each in parts), ())
@@ -35,6 +35,6 @@ def test_each_node_is_asked_once_and_nothing_is_applied(tmp_path, monkeypatch, r
     monkeypatch.setattr("sloth.runtime.artifacts.prepare_delivery", lambda *_, **__: given)
     up(world)
     assert len(world.state.load().addons) == 8
-    monkeypatch.delattr("sloth.catalogue.live.Installer.install")  # nothing may be applied again
+    monkeypatch.delattr("sloth.addon_manager.installer.Installer.install")  # nothing may be applied again
     data = up(world)
     assert (data["changed"], data["changed_addons"], set(data["round_trips"].values())) == ([], [], {1})

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.record import get_current_keys
+from sloth.backup.state_entries import get_current_keys
 from sloth.backup.timer import OWN
-from sloth.state.places import open_state_store
+from sloth.state.backends import open_state_store
 from tests.e2e.cluster import eventually
 from tests.e2e.two_nodes.test_volumes import STORE
 from tests.unit.backup.material import forge_backup, list_opened

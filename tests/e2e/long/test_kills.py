@@ -36,7 +36,7 @@ def test_killed_twelve_times_it_still_converges(bed):
 
 def _identity(bed):
     """Addresses and keys that must never change once they are leased or made."""
-    from sloth.state.in_files import StateFile
+    from sloth.state.file_store import StateFile
     from sloth.state.passphrase import passphrase
 
     root = bed.folder / "data"

@@ -10,7 +10,7 @@ from ipaddress import ip_interface
 import pytest
 import yaml
 
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 from tests.e2e.cluster import docker, eventually
 from tests.e2e.policies import PORT, apply, pod, policy
 from tests.kube.addons.test_bundled import newest

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 from tests.e2e.postgres_image import write_official_archive
 from tests.realistic_lab import files, orders
 from tests.realistic_lab.lab import MB, realistic_lab

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from sloth.config.load import load
-from sloth.mesh.tailscale.host import build_required_policy
+from sloth.mesh.tailscale.node_steps import build_required_policy
 from sloth.model.artifact import Delivery
 from tests import tools
 from tests.e2e.cluster import docker, eventually

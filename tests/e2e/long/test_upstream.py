@@ -9,7 +9,7 @@ import shutil
 import pytest
 
 from sloth import registry
-from sloth.contracts.delivery import FOLDER
+from sloth.contracts.artifact_delivery import FOLDER
 from sloth.model.artifact import Delivery
 from sloth.model.spec import ClusterSpec
 from tests.e2e.cluster import docker

@@ -8,7 +8,7 @@ import subprocess
 def record_secrets(bed):
     """Every secret in the record."""
     from sloth.model.secret import known_values
-    from sloth.state.in_files import StateFile
+    from sloth.state.file_store import StateFile
     from sloth.state.passphrase import passphrase
 
     root = bed.folder / "data"

@@ -32,7 +32,7 @@ CLOUDS = """
 import inspect, obstore, pulumi.automation, google.auth.transport.requests, botocore.session
 inspect.getsourcefile = lambda thing: f"/source/{thing.__module__.replace('.', '/')}.py"  # the fakes read the SDKs' source
 from sloth import registry
-from sloth.clouds.choose import catalogue_request
+from sloth.clouds.placement import catalogue_request
 from sloth.pulumi import plugins, stack
 from tests.clouds import graph, specs
 for cloud in map(registry.provider, ("aws", "gcp", "hcloud")):

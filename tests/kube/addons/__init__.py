@@ -1,1 +1,1 @@
-COVERS = ("sloth/catalogue", "sloth/applications", "addons")
+COVERS = ("sloth/addon_manager", "sloth/applications", "addons")

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from sloth.catalogue import folder
+from sloth.addon_manager import definition
 from sloth.kube import Client, threads
 from tests.applications.kube.application import App
 from tests.kube.addons.jobs import JobRunner
@@ -18,9 +18,9 @@ from tests.kube.addons.toy import AddonWorld, only_hello
 @pytest.fixture
 def hello(tmp_path, monkeypatch):
     """The folder of the only addon."""
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
     yield only_hello(tmp_path, monkeypatch)
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
 
 
 @pytest.fixture
@@ -82,8 +82,8 @@ def run_helm(admin_kubeconfig, real_helm, tmp_path):
 
 @pytest.fixture
 def shop(real_world, admin, monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.live.WARN_TIMEOUT", 0.0)  # no controller runs here
-    monkeypatch.setattr("sloth.catalogue.live.await_object", lambda *_, **__: None)
+    monkeypatch.setattr("sloth.addon_manager.installer.WARN_TIMEOUT", 0.0)  # no controller runs here
+    monkeypatch.setattr("sloth.addon_manager.installer.await_object", lambda *_, **__: None)
     return Shop(real_world, admin)
 
 

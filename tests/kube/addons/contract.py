@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
-from sloth.catalogue.folder import load_addon
-from sloth.catalogue.live import compare_addons
-from sloth.catalogue.removal import remove
-from sloth.catalogue.render import KEEP
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.installer import compare_addons
+from sloth.addon_manager.removal import remove
+from sloth.addon_manager.render import KEEP
+from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.artifacts.mirror_layout import Variant
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
-from sloth.catalogue.folder import load_addon
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.artifacts.mirror_layout import Variant
 from sloth.kube.wire import Request, dumps, ok
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec

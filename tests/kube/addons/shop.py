@@ -8,14 +8,14 @@ from unittest.mock import patch
 
 import pytest
 
-from sloth.catalogue.helm_storage import unpack_release
-from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import Installer
-from sloth.catalogue.render import with_addon_labels, with_config_digests
+from sloth.addon_manager.helm_storage import unpack_release
+from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.installer import Installer
+from sloth.addon_manager.render import with_addon_labels, with_config_digests
 from sloth.cluster.plan_action import show_plan
 from sloth.errors import KubernetesError
 from sloth.manifests.chart_files import read_objects
-from sloth.phases.addons import get_digest_key
+from sloth.phases.addons.apply import get_digest_key
 from tests.kube.addons.test_verbs import up
 
 RANDOM = """
@@ -118,5 +118,5 @@ def install_without_release(shop, run_helm, version):
         [with_addon_labels(each, shop.name) for each in objects], get_digest_key(shop.world.state.load())
     )
     seal = type("Plain", (), {"close": staticmethod(lambda plain, _: plain)})
-    with patch("sloth.catalogue.apply_set.select_public_objects", None):  # its history was not encrypted as a whole
+    with patch("sloth.addon_manager.apply_set.select_public_objects", None):  # its history was not encrypted as a whole
         Installer(seal).start([Installation(name=shop.name, version=version, objects=lambda _: objects)], shop.client, print)

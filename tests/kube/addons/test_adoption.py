@@ -4,15 +4,15 @@ import json
 
 import pytest
 
-from sloth.catalogue.installation import ExternalInstallation
-from sloth.catalogue.live import Installer, compare_addons
+from sloth.addon_manager.installation import ExternalInstallation
+from sloth.addon_manager.installer import Installer, compare_addons
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
 from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.secret_encryption import KeySeal
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.action_upgrade import roll_back, show_history
+from sloth.operations.addons.version_actions import roll_back, show_history
 from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, HOOK, LOOKUP, ONCE, RANDOM, refusal
 from tests.kube.addons.test_chart_losses import SECRET, as_hook, remove
 from tests.kube.addons.test_interrupted import cut_off

@@ -10,8 +10,8 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.cluster import ingress_balancer
-from sloth.health.balancers import build_balancers_query, build_service_events_query, check_addresses, expects_balancers
-from sloth.health.view import BALANCER_EVENTS, BALANCERS, View
+from sloth.health.cluster_view import BALANCER_EVENTS, BALANCERS, View
+from sloth.health.load_balancers import build_balancers_query, build_service_events_query, check_addresses, expects_balancers
 from sloth.kube import Client, threads
 from sloth.managed.health import _list_balancers
 from sloth.model.facts import Facts
@@ -19,7 +19,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.addons.test_fit_cluster import kubeconfig_for
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/cluster/ingress_balancer.py", "sloth/health/balancers.py", "sloth/kube/workloads/load_balancers.py")
+COVERS = ("sloth/cluster/ingress_balancer.py", "sloth/health/load_balancers.py", "sloth/kube/workloads/load_balancers.py")
 
 START, NEVER = datetime(2026, 1, 1, tzinfo=UTC), float("inf")
 LIMIT = "Error syncing load balancer: failed to ensure load balancer: limit exceeded"

@@ -10,16 +10,16 @@ import yaml
 from jsonschema import Draft202012Validator
 
 from sloth import registry
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.apply_set import get_apply_set_name
-from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
-from sloth.catalogue.folder import catalogue, get_go_sources_directory, load_addon
-from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import compare_addons
-from sloth.catalogue.reference import describe_file_origin, render_addon_list
-from sloth.catalogue.removal import remove
-from sloth.catalogue.render import build_reference_scope, substitute_references
-from sloth.files.yaml_text import yaml_text
+from sloth.addon_manager.apply_set import get_apply_set_name
+from sloth.addon_manager.definition import catalogue, get_go_sources_directory, load_addon
+from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.installer import compare_addons
+from sloth.addon_manager.reference_docs import describe_file_origin, render_addon_list
+from sloth.addon_manager.removal import remove
+from sloth.addon_manager.render import build_reference_scope, substitute_references
+from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.artifacts.mirror_layout import Variant
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.addons.contract import assert_untainted_images_tolerate_nothing
@@ -38,7 +38,7 @@ SUITE_OF |= {"cert-manager": "long/home", "metallb": "long/home", "cloudnative-p
 SKIPPED = ("flux", "sealed-secrets")  # their suites need files that not every machine has
 OURS = [name for name in ADDONS if load_addon(name).tested == "run" or name in SKIPPED]  # others: test_upstream.py
 SERVED = re.compile(r"[a-z]+(\.authorization)?\.k8s\.io")  # groups that every API server has
-SCHEMA = json.loads(files("sloth.catalogue").joinpath("addon.schema.json").read_text())
+SCHEMA = json.loads(files("sloth.addon_manager").joinpath("addon.schema.json").read_text())
 
 
 def newest(name, **values):

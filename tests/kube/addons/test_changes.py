@@ -6,15 +6,15 @@ from dataclasses import replace
 import pytest
 
 from sloth.cluster import up_action
-from sloth.cluster.commands import UP
+from sloth.cluster.command_requirements import UP
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, SlothError, StateError
 from sloth.manifests.chart_files import read_chart
-from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import plan_addons
+from sloth.operations.addons.version_actions import roll_back
 from sloth.operations.backup.after_restore import _compare_addons
-from sloth.operations.backup.needs import RESTORE
+from sloth.operations.backup.command_requirements import RESTORE
 from sloth.operations.backup.phase_restore import FinishRestore
 from sloth.operations.health.drift_action import show_drift
 from sloth.operations.nodes.action_add_remove import add_nodes, remove_nodes, replace_nodes
@@ -26,8 +26,8 @@ from tests.kube.addons.test_verbs import up
 
 COVERS = (
     "sloth/operations/addons",
-    "sloth/phases/addons.py",
-    "sloth/phases/addon_losses.py",
+    "sloth/phases/addons/apply.py",
+    "sloth/phases/addons/losses.py",
     "sloth/runtime/addon_paths.py",
     "sloth/operations/health/phase_addon_drift.py",
     "sloth/operations/backup/phase_addons.py",
@@ -249,7 +249,7 @@ def test_history_outlives_the_passphrase(shop, fake_client, monkeypatch):
     for text in ("one", "two"):
         write(shop, secret(text))
         up(shop)
-    monkeypatch.setattr("sloth.manifests.seal.KeySeal.open", lambda *_: pytest.fail("the user's key was needed"))
+    monkeypatch.setattr("sloth.manifests.secret_encryption.KeySeal.open", lambda *_: pytest.fail("the user's key was needed"))
     roll_back(shop.options, "shop", yes=True)
     assert plan_addons(shop.options, ()).data["changes"][0]["action"] == "change"
 
@@ -296,7 +296,7 @@ def test_expired_job_runs_again_only_when_it_changes(shop, fake_client, monkeypa
         spec = {"ttlSecondsAfterFinished": 0, "template": {"spec": pod}}
         return {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}, "spec": spec}
 
-    monkeypatch.setattr("sloth.catalogue.live.await_object", lambda *_, **__: None)  # no controller runs here
+    monkeypatch.setattr("sloth.addon_manager.installer.await_object", lambda *_, **__: None)  # no controller runs here
     write(shop, job("one"))
     up(shop)
     fake_client.delete("jobs", "migrate", "shop")

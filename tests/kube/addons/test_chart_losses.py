@@ -6,22 +6,22 @@ from functools import partial
 
 import pytest
 
-from sloth.catalogue import removal
-from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
-from sloth.catalogue.consent import Consent
-from sloth.catalogue.history import roll_back_addon
-from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import Installer
-from sloth.catalogue.render import with_addon_labels
-from sloth.catalogue.rollback_target import Target
-from sloth.catalogue.upstream_chart import render_upstream_chart
+from sloth.addon_manager import removal
+from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
+from sloth.addon_manager.data_loss_consent import Consent
+from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.installer import Installer
+from sloth.addon_manager.render import with_addon_labels
+from sloth.addon_manager.rollback import roll_back_addon
+from sloth.addon_manager.rollback_target import Target
+from sloth.addon_manager.upstream_chart import render_upstream_chart
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.secret_encryption import KeySeal
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.action_upgrade import roll_back
 from sloth.operations.addons.actions import apply_addons, plan_addons, remove_addon
+from sloth.operations.addons.version_actions import roll_back
 from tests.kube.addons.shop import CLAIM, CONFIG, LOOKUP, RANDOM, refusal
 from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_sources import write

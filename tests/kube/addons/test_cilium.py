@@ -5,9 +5,9 @@ from itertools import combinations
 
 import pytest
 
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import load_addon
-from sloth.catalogue.live import compare_addons
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.installer import compare_addons
+from sloth.addon_manager.selection import chosen
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.manifests.external_addon import ExternalAddons
@@ -36,7 +36,9 @@ def chart_values(client, tmp_path, monkeypatch):
     (tmp_path / "chart").write_text("{}")
     chart = Artifact(name="cilium-chart", version="1", kind="file", sha256="", size=0, file="chart")
     given = []
-    monkeypatch.setattr("sloth.catalogue.upstream_chart.render_upstream_chart", lambda spec, **_: given.append(spec.values) or [])
+    monkeypatch.setattr(
+        "sloth.addon_manager.upstream_chart.render_upstream_chart", lambda spec, **_: given.append(spec.values) or []
+    )
 
     def read(fields, record):
         cluster = replace(cluster_of(tmp_path, KUBEADM, **fields), record=record)

@@ -7,8 +7,8 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth import registry
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
+from sloth.artifacts.mirror_layout import Variant
 from sloth.cli.main import app
 from sloth.errors import ConfigError
 from sloth.model.artifact import Delivery

@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.disclosure import list_stored_secrets
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.stored_secrets import list_stored_secrets
+from sloth.artifacts.mirror_layout import Variant
 from sloth.config.default_addons import with_defaults
 from sloth.kube import Client
 from sloth.kube.wire import Request, ok
@@ -16,15 +16,15 @@ from sloth.model.artifact import Delivery
 from sloth.model.cloud import Catalogue, Size
 from sloth.model.cluster import Cluster
 from sloth.model.record import Record
-from sloth.operations.autoscaler.messages import get_message_class
-from sloth.operations.autoscaler.template import build_node_template
-from sloth.phases.machines import build_node
+from sloth.operations.autoscaler.grpc_messages import get_message_class
+from sloth.operations.autoscaler.node_template import build_node_template
+from sloth.phases.machines.create import build_node
 from sloth.phases.plan import plan_node_changes
-from sloth.pulumi.layout import build_placement_settings
+from sloth.pulumi.stack_layout import build_placement_settings
 from tests.unit.autoscaler import test_spec
 from tests.unit.autoscaler.test_spec import problems, spec_of
 
-COVERS = ("sloth/operations/autoscaler/messages.py", "sloth/operations/autoscaler/template.py")
+COVERS = ("sloth/operations/autoscaler/grpc_messages.py", "sloth/operations/autoscaler/node_template.py")
 
 ID, REF = "00000000-0000-0000-0000-000000000001", {"env": "CLUSTER_TOKEN"}
 VALUES = {

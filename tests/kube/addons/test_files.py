@@ -2,9 +2,9 @@
 
 import pytest
 
+from sloth.addon_manager.definition import catalogue, load_addon
 from sloth.artifacts.addon_file import list_download_urls
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.folder import catalogue, load_addon
+from sloth.artifacts.mirror_layout import Variant
 from tests import release_files
 
 NEEDS = [need for each in catalogue() for release in each.releases for need in each.needs(release) if need.kind == "file"]

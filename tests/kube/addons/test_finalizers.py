@@ -4,10 +4,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from sloth.catalogue import removal
-from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import compare_addons
-from sloth.catalogue.render import with_addon_labels
+from sloth.addon_manager import removal
+from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.installer import compare_addons
+from sloth.addon_manager.render import with_addon_labels
 from tests.kube.addons.test_bundled import definition
 
 SOURCE = "example.com/v1/Source"

@@ -9,19 +9,19 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
-from sloth.catalogue.folder import load_addon
-from sloth.catalogue.own_images import find_user_images
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.addon_manager.user_images import find_user_images
+from sloth.artifacts.mirror_layout import Variant
 from sloth.kube import Client
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, AutoscaleSpec
 from sloth.model.step import Put
-from sloth.phases.addon_packages import AddonPackages
+from sloth.phases.addons.packages import AddonPackages
 from tests import tools
 from tests.unit.distributions.kubeadm.clusters import cluster
 
-COVERS = ("sloth/phases/addon_packages.py",)
+COVERS = ("sloth/phases/addons/packages.py",)
 
 EVICTABLE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
 INGRESS_FLAGS = "--providers.kubernetesIngress"

@@ -7,11 +7,11 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from sloth.cluster.change import sites
+from sloth.cluster.change import site_checks
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, SlothError, UsageError
-from sloth.gitops.rounds import has_failed, reconcile_once
+from sloth.gitops.reconcile_loop import has_failed, reconcile_once
 from sloth.health.observation import Observation, Site, Visit
 from sloth.model.record import FIRST_SCHEMA
 from sloth.operations.addons.actions import apply_addons
@@ -25,12 +25,12 @@ from tests.kube.addons.test_changes import config, specify, write
 from tests.kube.addons.test_verbs import up
 
 COVERS = (
-    "sloth/phases/addons.py",
+    "sloth/phases/addons/apply.py",
     "sloth/phases/addon_removal.py",
-    "sloth/catalogue/live.py",
-    "sloth/cluster/change/sites.py",
+    "sloth/addon_manager/installer.py",
+    "sloth/cluster/change/site_checks.py",
     "sloth/operations/reconcile",
-    "sloth/gitops/rounds.py",
+    "sloth/gitops/reconcile_loop.py",
 )
 
 
@@ -56,7 +56,7 @@ def run_up(world):
 
 @pytest.fixture
 def impatient(monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.live.FAIL_TIMEOUT", 0.0)
+    monkeypatch.setattr("sloth.addon_manager.installer.FAIL_TIMEOUT", 0.0)
 
 
 @pytest.fixture
@@ -228,11 +228,13 @@ class TestWithTheRealServer:
         def run_with(status):
             visit = Visit(status=status, failure="responds with 500" if status == 500 else "")
             seen = Observation(site=Site(domains=["shop.test"], visit=visit))
-            monkeypatch.setattr(sites, "observe_applications", lambda *_: {app.name: seen})
+            monkeypatch.setattr(site_checks, "observe_applications", lambda *_: {app.name: seen})
             return run_up(app.world).exit
 
-        monkeypatch.setattr(sites, "sleep", lambda _: None)
-        monkeypatch.setattr(sites, "check_public_route", lambda site, _: sites.PublicRoute(site.url, problems=["not in DNS yet"]))
+        monkeypatch.setattr(site_checks, "sleep", lambda _: None)
+        monkeypatch.setattr(
+            site_checks, "check_public_route", lambda site, _: site_checks.PublicRoute(site.url, problems=["not in DNS yet"])
+        )
         app.write(image="shop:2")
         assert [run_with(status) for status in (500, 500, 200, 500)] == [4, 4, 0, 0]
         app.write(image="shop:3", entry={"wait": False})
@@ -242,14 +244,14 @@ class TestWithTheRealServer:
     def test_up_fails_while_a_changed_ingress_controller_cannot_reach_a_site(self, app, monkeypatch, status, exits):
         def run_with(status):
             seen = Observation(site=Site(domains=["shop.test"], visit=Visit(status=status, failure="fails" * (status != 200))))
-            monkeypatch.setattr(sites, "observe_applications", lambda *_: {app.name: seen})
+            monkeypatch.setattr(site_checks, "observe_applications", lambda *_: {app.name: seen})
             return run_up(app.world).exit
 
-        monkeypatch.setattr(sites, "sleep", lambda _: None)
-        monkeypatch.setattr(sites, "check_public_route", lambda site, _: sites.PublicRoute(site.url))
+        monkeypatch.setattr(site_checks, "sleep", lambda _: None)
+        monkeypatch.setattr(site_checks, "check_public_route", lambda site, _: site_checks.PublicRoute(site.url))
         assert run_with(200) == 0
         router = {"name": f"r{app.name}", "path": "router.yaml", "namespace": app.name}
-        monkeypatch.setattr(sites, "list_ingress_addons", lambda _: [router["name"]])
+        monkeypatch.setattr(site_checks, "list_ingress_addons", lambda _: [router["name"]])
         (app.world.directory / "router.yaml").write_text(json.dumps(config("router")))
         app.write(before=[router])
         assert [run_with(each) for each in (status, status, 200)] == exits

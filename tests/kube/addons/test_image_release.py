@@ -8,13 +8,13 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.model.phase import Api, Say
-from sloth.runtime.images.release import Release
+from sloth.runtime.images.unpin_old_tags import Release
 from tests.applications.kube.test_deploys import deploy
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.phases.driving import Driver
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/runtime/images/release.py",)
+COVERS = ("sloth/runtime/images/unpin_old_tags.py",)
 SILENCE = ConnectError("connect/unreachable", "no answer", hint="sloth status")
 
 

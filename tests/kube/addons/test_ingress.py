@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.catalogue.ingress import has_ingress
+from sloth.addon_manager.ingress import has_ingress
 from sloth.model.options import Options
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec
 from sloth.operations.health.table import print_ingress

@@ -4,10 +4,10 @@ from functools import partial
 
 import pytest
 
-from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import Installer, compare_addons
-from sloth.catalogue.removal import remove
-from sloth.catalogue.render import with_addon_labels
+from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.installer import Installer, compare_addons
+from sloth.addon_manager.removal import remove
+from sloth.addon_manager.render import with_addon_labels
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.kube.wire import Request

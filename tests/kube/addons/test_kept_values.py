@@ -12,12 +12,12 @@ import bcrypt
 import pytest
 from cryptography import x509
 
-from sloth.catalogue.kept_values import KeptValues
-from sloth.catalogue.random_text import decode_embedded_base64, encode_embedded_base64
+from sloth.addon_manager.carry_generated_values import KeptValues
+from sloth.addon_manager.random_text import decode_embedded_base64, encode_embedded_base64
 from sloth.kube.secret_data import fold_string_data
 from sloth.manifests.chart_files import read_objects
 
-COVERS = ("sloth/catalogue/kept_values.py", "sloth/catalogue/random_text.py")
+COVERS = ("sloth/addon_manager/carry_generated_values.py", "sloth/addon_manager/random_text.py")
 
 EVERYWHERE = """
 {{- $password := .Values.password | default (GENERATOR) }}
@@ -150,7 +150,9 @@ def test_a_key_that_is_not_found_again_is_reported(render):
 def test_certificates_stay_or_are_renewed_together(render, monkeypatch, case):
     (old,), (first, second) = render(TLS), render(TLS, 2, **({"host": "new"} if case == "other name" else {}))
     if case == "old":
-        monkeypatch.setattr("sloth.catalogue.kept_values.datetime", Mock(now=lambda _: datetime.now(UTC) + timedelta(days=200)))
+        monkeypatch.setattr(
+            "sloth.addon_manager.carry_generated_values.datetime", Mock(now=lambda _: datetime.now(UTC) + timedelta(days=200))
+        )
     kept = KeptValues(first, second, old)
     source = old if case == "same" else first
     assert kept.objects == [{**source[0], "data": {**source[0]["data"], "jwt": old[0]["data"]["jwt"]}}, source[1]]

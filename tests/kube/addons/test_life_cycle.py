@@ -5,27 +5,27 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import Installer, compare_addons
-from sloth.catalogue.removal import remove
-from sloth.catalogue.render import with_addon_labels
+from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.installer import Installer, compare_addons
+from sloth.addon_manager.removal import remove
+from sloth.addon_manager.render import with_addon_labels
 from sloth.errors import KubernetesError
 from sloth.health import addons
-from sloth.health.view import ADDONS
+from sloth.health.cluster_view import ADDONS
 from sloth.kube import Client
 from sloth.managed import health as managed_health
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import plan_addons, show_addon
-from sloth.phases.addons import Addons
-from sloth.phases.stamp import digest_steps
+from sloth.phases.addons.apply import Addons
+from sloth.phases.completion_marker import digest_steps
 from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_verbs import text, up
 from tests.unit.distributions.kubeadm.clusters import cluster
 from tests.unit.health.views import healthy_view, told_by_all
 
-COVERS = ("sloth/operations/addons", "sloth/phases/addons.py", "sloth/health/addons.py", "sloth/managed/health.py")
+COVERS = ("sloth/operations/addons", "sloth/phases/addons/apply.py", "sloth/health/addons.py", "sloth/managed/health.py")
 
 
 def test_the_users_patches_come_last_and_are_shown_apart(world, hello, fake_client, capsys):

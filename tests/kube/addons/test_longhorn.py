@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.catalogue.longhorn.leaving import remove_longhorn_node
-from sloth.catalogue.longhorn.rebuilding import wait_for_replicas
-from sloth.catalogue.longhorn.state import find_best_replica_nodes, read_replicas
-from sloth.catalogue.removal import remove
+from sloth.addon_manager.longhorn.node_removal import remove_longhorn_node
+from sloth.addon_manager.longhorn.rebuilding import wait_for_replicas
+from sloth.addon_manager.longhorn.replicas import find_best_replica_nodes, read_replicas
+from sloth.addon_manager.removal import remove
 from sloth.errors import KubernetesError
 from sloth.kube import threads
 from sloth.operations.backup import longhorn as restore

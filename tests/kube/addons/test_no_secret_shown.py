@@ -144,7 +144,7 @@ def test_no_output_has_a_secret(world, write_spec, fake_client, monkeypatch):
 
 @pytest.mark.parametrize(("failure", "generation"), [("chart", 4), ("object", 5)])
 def test_no_error_has_a_secret(world, write_spec, failure, generation, monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.live.WARN_TIMEOUT", 0.0)  # no operator will define the unknown kind
+    monkeypatch.setattr("sloth.addon_manager.installer.WARN_TIMEOUT", 0.0)  # no operator will define the unknown kind
     write_spec(generation)
     (world.directory / "chart/templates/wrong.yaml").write_text(FAILURES[failure])
     done = sloth("up --yes --debug")

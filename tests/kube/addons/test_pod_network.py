@@ -7,14 +7,14 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.render import substitute_references
+from sloth.addon_manager.render import substitute_references
+from sloth.addon_manager.selection import chosen
 from sloth.config.default_addons import with_defaults
 from sloth.errors import ConfigError, KubernetesError
-from sloth.k3s_family.state import build_ready_condition
+from sloth.k3s_family.node_state import build_ready_condition
 from sloth.model.facts import Facts
 from sloth.model.spec import NetworkSpec
-from sloth.node_setup.network import get_cni_config_path
+from sloth.node_setup.pod_network import get_cni_config_path
 from sloth.phases.inspect import Inspect
 from sloth.runtime.spec import load
 from sloth.testing import rehearse
@@ -23,7 +23,7 @@ from tests.kube.addons.toy import AddonWorld
 from tests.unit.commands.world import World
 from tests.unit.k3s_family.clusters import BOTH, INFO, K3S, NAMES, cluster, files
 
-COVERS = ("sloth/phases/pod_network.py",)
+COVERS = ("sloth/phases/kubernetes/pod_network.py",)
 
 
 def names(folder, cni, addons="[]", kubernetes="{}"):

@@ -6,15 +6,15 @@ from functools import partial
 
 import pytest
 
-from sloth.catalogue.ignored_fields import without_ignored
-from sloth.catalogue.releases import Release, Releases, State
+from sloth.addon_manager.helm_releases import Release, Releases, State
+from sloth.addon_manager.ignored_fields import without_ignored
 from sloth.config.load import load_recorded_spec
 from sloth.engine.stop import Stop
 from sloth.errors import ConfigError, Interrupted, KubernetesError, UsageError
 from sloth.kube import Client
 from sloth.manifests import helm
 from sloth.model.addon_settings import IgnoreRule, SourceLogin
-from sloth.operations.addons.action_upgrade import roll_back, show_history
+from sloth.operations.addons.version_actions import roll_back, show_history
 from sloth.runtime.addon_paths import require_addon_paths
 from sloth.runtime.api_transport import CheckBeforeRequest
 from sloth.runtime.spec import load

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.catalogue.comparison import describe_changes
-from sloth.kube.applying.difference import Field
+from sloth.addon_manager.comparison import describe_changes
+from sloth.kube.applying.field_diff import Field
 from sloth.kube.applying.plan import Change, build_inventory_entry
 
 VALUES = {"podAnnotations": {"example.com/team": "shop"}, "service": {"port": 81}, "user": "admin", "password": "hunter2"}

@@ -6,17 +6,17 @@ import sys
 
 import pytest
 
-from sloth.backup.coverage import SCRATCH
-from sloth.backup.selection import pattern_to_regex
-from sloth.catalogue import snapshot_job
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.snapshot_job import CLASS, LABEL, RefusedError, run_once
+from sloth.addon_manager import snapshot_job
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.snapshot_job import CLASS, LABEL, RefusedError, run_once
+from sloth.backup.pvc_coverage import SCRATCH
+from sloth.backup.volume_selection import pattern_to_regex
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load_recorded_spec
 from tests.kube.addons.contract import delivery
 from tests.managed.services.samples import ZONES, document
 
-COVERS = ("sloth/catalogue/snapshot_job.py", "sloth/catalogue/snapshots.py")
+COVERS = ("sloth/addon_manager/snapshot_job.py", "sloth/addon_manager/snapshots.py")
 
 DRIVER = "disks.test"
 

@@ -10,14 +10,14 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import SlothError
-from sloth.health.balancers import build_balancers_query, check_addresses, check_source_ranges
-from sloth.health.view import BALANCERS, View
+from sloth.health.cluster_view import BALANCERS, View
+from sloth.health.load_balancers import build_balancers_query, check_addresses, check_source_ranges
 from sloth.kube import AsyncClient, Client
 from sloth.model.facts import Facts
 from sloth.operations.backup.namespace.manifests import UNFINISHED, build_restore_manifest
 from sloth.operations.backup.namespace.plan import Entry
-from sloth.operations.backup.namespace.ranges import flag_ignored_source_ranges
-from sloth.operations.backup.namespace.write import write_all
+from sloth.operations.backup.namespace.source_ranges import flag_ignored_source_ranges
+from sloth.operations.backup.namespace.write_objects import write_all
 from sloth.operations.scan.actions import _Scan
 from sloth.security.finding import ScanReport
 from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored_ranges
@@ -27,11 +27,11 @@ from tests.unit.health.views import lease
 
 COVERS = (
     "sloth/security/source_ranges.py",
-    "sloth/health/balancers.py",
+    "sloth/health/load_balancers.py",
     "sloth/operations/backup/namespace/manifests.py",
     "sloth/operations/backup/namespace/plan.py",
-    "sloth/operations/backup/namespace/ranges.py",
-    "sloth/operations/backup/namespace/write.py",
+    "sloth/operations/backup/namespace/source_ranges.py",
+    "sloth/operations/backup/namespace/write_objects.py",
     "sloth/operations/scan/actions.py",
 )
 

@@ -14,19 +14,19 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from sloth.addon_manager.hooks import select_hooks
+from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.installer import Installer
+from sloth.addon_manager.object_lookup import name_of
+from sloth.addon_manager.upstream_chart import render_upstream_chart
 from sloth.artifacts.addon_file import CHART_LAYER
-from sloth.artifacts.fetch import Http
-from sloth.catalogue.hooks import select_hooks
-from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import Installer
-from sloth.catalogue.placement import name_of
-from sloth.catalogue.upstream_chart import render_upstream_chart
+from sloth.artifacts.http_download import Http
 from sloth.errors import ConfigError, SlothError
 from sloth.manifests import helm
 from sloth.manifests.api_proxy import serve_api
 from sloth.manifests.chart_files import read_chart, read_objects
 from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.seal import KeySeal
+from sloth.manifests.secret_encryption import KeySeal
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, NetworkSpec, RegistryLogin
 from sloth.operations.mirror.actions import create_mirror
@@ -36,7 +36,7 @@ from tests.kube.addons.test_bundled import definition
 from tests.unit.artifacts.conftest import secure_web, tls, web  # noqa: F401  fixtures
 from tests.unit.artifacts.web import reply
 
-COVERS = ("sloth/manifests", "sloth/artifacts/oci.py", "sloth/operations/mirror/actions.py")
+COVERS = ("sloth/manifests", "sloth/artifacts/oci_archive.py", "sloth/operations/mirror/actions.py")
 
 CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s}\n"
 CHART = {
@@ -338,7 +338,7 @@ def helm_server(web, tmp_path, monkeypatch):  # noqa: F811
         monkeypatch.setenv(name, str(tmp_path))
     monkeypatch.delenv("SLOTH_ENGINE_MIRROR", raising=False)
     monkeypatch.setattr(helm, "_RELEASES", web.url)
-    monkeypatch.setattr("sloth.artifacts.ensure.Http", partial(Http, schemes=frozenset({"http"})))
+    monkeypatch.setattr("sloth.artifacts.provisioning.Http", partial(Http, schemes=frozenset({"http"})))
     platform = "-".join(helm.get_local_platform())
     archive = packed({f"{platform}/helm": "the program"})
     web.routes[f"/helm-{helm.VERSION}-{platform}.tar.gz"] = archive

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.catalogue.readiness import _is_ready_on_reachable_nodes, describe_blocked_rollouts
+from sloth.addon_manager.readiness import _is_ready_on_reachable_nodes, describe_blocked_rollouts
 from sloth.kube.applying.inventory import Entry
 
 # As the controller reports a DaemonSet whose pod on one of three nodes is not Ready (Kubernetes API, DaemonSetStatus).

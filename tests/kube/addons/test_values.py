@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.artifacts.ensure import ensure_artifacts
-from sloth.catalogue import folder
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.render import CONFIG, with_config_digests
+from sloth.addon_manager import definition
+from sloth.addon_manager.render import CONFIG, with_config_digests
+from sloth.addon_manager.selection import chosen
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, CredentialsError
 from sloth.kube.secret_data import fold_string_data
@@ -34,7 +34,7 @@ def secretive(hello):
     given = (hello / "addon.yaml").read_text()
     (hello / "addon.yaml").write_text(f"{given}    token: {{description: The token., secret: true}}\n")
     (hello / "manifests" / "secret.yaml").write_text(SECRET)
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
 
 
 def test_a_secret_comes_by_reference_and_reaches_the_cluster_only(world, secretive, fake_client, monkeypatch, capsys):
@@ -103,7 +103,7 @@ def test_pods_restart_when_what_they_read_changes():
 def with_files(world, hello, *files):
     given = yaml.safe_load((hello / "addon.yaml").read_text())
     (hello / "addon.yaml").write_text(yaml.safe_dump({**given, "files": list(files)}))
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
     world.addons("[hello]")
     (made,) = chosen(load(world.options).spec, "v1.36.3")
     return made

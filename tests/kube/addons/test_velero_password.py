@@ -4,16 +4,16 @@ import base64
 
 import pytest
 
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.consent import Consent
-from sloth.catalogue.live import Installer
+from sloth.addon_manager.data_loss_consent import Consent
+from sloth.addon_manager.installer import Installer
+from sloth.addon_manager.selection import chosen
+from sloth.artifacts.mirror_layout import Variant
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.addons.shop import refusal
 
-COVERS = ("sloth/catalogue/velero.py", "addons/velero")
+COVERS = ("sloth/addon_manager/velero_password.py", "addons/velero")
 SECRET = "velero-repo-credentials"
 
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue import choice, folder
+from sloth.addon_manager import definition, selection
 from sloth.cluster.down_action import take_down
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
@@ -117,9 +117,9 @@ def test_removal_after_an_edit_by_hand_updates_the_applied_spec(world, is_instal
 def test_a_default_addon_comes_with_new_clusters_only_and_can_be_switched_off(world, hello, fake, fake_client, monkeypatch):
     world.write(control=1, workers=1)
     up(world)
-    monkeypatch.setattr(choice, "catalogue", folder.catalogue)
+    monkeypatch.setattr(selection, "catalogue", definition.catalogue)
     (hello / "addon.yaml").write_text((hello / "addon.yaml").read_text() + "default: [kubeadm]\n")
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
     up(world)
     assert fake.requests == []
     take_down(world.options, yes=True)

@@ -4,18 +4,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.artifacts.lock import read_lock
-from sloth.catalogue import choice, folder
+from sloth.addon_manager import definition, selection
+from sloth.artifacts.lock_file import read_lock
 from sloth.cluster.down_action import take_down
 from sloth.errors import KubernetesError, StateError, UsageError
 from sloth.kube import Client
-from sloth.operations.addons import action_upgrade as verbs
+from sloth.operations.addons import version_actions as verbs
 from sloth.operations.addons.actions import apply_addons, list_addons
 from sloth.runtime import lock_retry
 from sloth.runtime.spec import load
 from tests.kube.addons.test_verbs import text, up
 
-COVERS = ("sloth/operations/addons/action_upgrade.py",)
+COVERS = ("sloth/operations/addons/version_actions.py",)
 
 
 def release(hello, *versions):
@@ -25,7 +25,7 @@ def release(hello, *versions):
     before, _, after = given.partition("versions:")
     after = after[after.index("\nvalues:") :]
     (hello / "addon.yaml").write_text(f"{before}versions:{lines}{after}")
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
 
 
 def version(fake_client):
@@ -71,7 +71,7 @@ def crashing(fake_client, monkeypatch):
             raise KubernetesError("kube/not-healthy", "its pods crash", hint="sloth health")
         return real(client, *words, **settings)
 
-    monkeypatch.setattr("sloth.catalogue.readiness._SETTLING", ("ConfigMap",))
+    monkeypatch.setattr("sloth.addon_manager.readiness._SETTLING", ("ConfigMap",))
     monkeypatch.setattr(Client, "wait", wait)
 
 
@@ -95,7 +95,7 @@ def test_an_upgrade_that_meets_a_lock_at_its_first_change_rolls_nothing_back(new
     def refuse(*_, **__):
         raise StateError("state/locked", "demo is locked by the autoscaler", hint="wait")
 
-    monkeypatch.setattr("sloth.catalogue.live.Installer.install", refuse)
+    monkeypatch.setattr("sloth.addon_manager.installer.Installer.install", refuse)
     monkeypatch.setattr(verbs, "roll_back", lambda *_, **__: pytest.fail("the addon has not changed"))
     with pytest.raises(StateError, match="is locked"):
         verbs.upgrade_addon(newer.options, "hello", to="", back=True)
@@ -113,10 +113,10 @@ def test_an_upgrade_that_does_not_become_ready_goes_back(newer, fake_client, cra
 
 
 def test_an_addon_that_is_on_by_default_is_upgraded_like_others(world, hello, fake_client, monkeypatch):
-    monkeypatch.setattr(choice, "catalogue", folder.catalogue)  # toy clusters have no defaults otherwise
+    monkeypatch.setattr(selection, "catalogue", definition.catalogue)  # toy clusters have no defaults otherwise
     given = (hello / "addon.yaml").read_text()
     (hello / "addon.yaml").write_text(f"{given}default: [kubeadm]\n")
-    folder.load_addon.cache_clear()
+    definition.load_addon.cache_clear()
     world.write(control=1, workers=1)
     up(world)
     (hello / "addon.yaml").write_text(given)
@@ -132,7 +132,7 @@ def test_an_interrupted_upgrade_is_completed_by_the_next_run(newer, fake_client,
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.catalogue.live.Installer.install", killed)
+        patch.setattr("sloth.addon_manager.installer.Installer.install", killed)
         with pytest.raises(BaseException):  # noqa: B017  however the engine tells it
             verbs.upgrade_addon(newer.options, "hello", to="", back=False)
     up(newer)
@@ -179,7 +179,7 @@ def refused(*_words):
 
 @pytest.mark.parametrize(("back", "after"), [(True, "v1.2.0"), (False, "v1.3.0")])
 def test_only_the_flag_rolls_a_failed_upgrade_back(newer, monkeypatch, back, after):
-    monkeypatch.setattr("sloth.catalogue.live.Installer.install", refused)
+    monkeypatch.setattr("sloth.addon_manager.installer.Installer.install", refused)
     monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: True, readline=lambda: "y"))
     with pytest.raises(KubernetesError):
         verbs.upgrade_addon(newer.options, "hello", to="", back=back)
@@ -189,7 +189,7 @@ def test_only_the_flag_rolls_a_failed_upgrade_back(newer, monkeypatch, back, aft
 def test_an_upgrade_that_is_refused_beforehand_rolls_nothing_back(newer, fake_client, monkeypatch):
     newer.addons("[{name: hello, values: {text: two}}]")
     up(newer)
-    monkeypatch.setattr("sloth.catalogue.live.compare_addons", refused)
+    monkeypatch.setattr("sloth.addon_manager.installer.compare_addons", refused)
     with pytest.raises(KubernetesError):
         verbs.upgrade_addon(newer.options, "hello", to="", back=True)
     assert (newer.state.load().addons, text(fake_client)) == ({"hello": "v1.2.0"}, "two")

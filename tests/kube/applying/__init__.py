@@ -4,6 +4,6 @@ COVERS = (
     "sloth/kube/applying",
     "sloth/cli/kube/plan_text.py",
     "sloth/cli/kube/pruning.py",
-    "sloth/cli/kube/sources.py",
+    "sloth/cli/kube/manifest_sources.py",
     "sloth/cli/kube/verbs/apply.py",
 )

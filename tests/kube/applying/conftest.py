@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.plan import make_plan
 from sloth.kube.applying.manifests import parse_manifests

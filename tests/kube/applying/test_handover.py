@@ -12,8 +12,9 @@ import pytest
 
 from sloth.kube import ApiError, Client
 from sloth.kube._sync.apply import carry_out
-from sloth.kube.applying.difference import Field, diff_objects
-from sloth.kube.applying.fields import (
+from sloth.kube.applying.field_diff import Field, diff_objects
+from sloth.kube.applying.field_takeover import moved
+from sloth.kube.applying.managed_fields import (
     covers_path,
     intersect_field_sets,
     remove_fields,
@@ -21,7 +22,6 @@ from sloth.kube.applying.fields import (
     subtract_field_set,
     unite_field_sets,
 )
-from sloth.kube.applying.handover import moved
 from sloth.kube.well_known import LAST_APPLIED
 from tests.kube.conftest import QUICK
 from tests.kube.test_contract import config, deployment

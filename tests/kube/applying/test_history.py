@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube import Client
 from sloth.kube._sync.history import history, recorded
 from sloth.kube.applying.history import (
@@ -21,13 +21,13 @@ from sloth.kube.applying.history import (
     select_stored_apply,
 )
 from sloth.kube.applying.plan import ApplySet
-from sloth.manifests.seal import KeySeal, RecordSeal
+from sloth.manifests.secret_encryption import KeySeal, RecordSeal
 from sloth.model.secret import Secret
 from sloth.testing.kube import Fault
 from tests.kube.command import command
 from tests.kube.test_contract import config
 
-COVERS = ("sloth/manifests/seal.py",)
+COVERS = ("sloth/manifests/secret_encryption.py",)
 
 VALUE = base64.b64encode(b"very-secret-9").decode()
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "data": {"password": VALUE}}

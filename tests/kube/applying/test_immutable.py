@@ -5,14 +5,14 @@ import threading
 
 import pytest
 
-from sloth.catalogue.refusals import reword_api_rejection
+from sloth.addon_manager.api_rejections import reword_api_rejection
 from sloth.errors import KubernetesError, ManyErrors
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube import ApiError
 from sloth.kube.applying.inventory import KEEP
 from tests.kube.test_contract import deployment
 
-COVERS = ("sloth/catalogue/refusals.py",)
+COVERS = ("sloth/addon_manager/api_rejections.py",)
 
 
 def fixed_config(**data):

@@ -8,8 +8,8 @@ import pytest
 from sloth.errors import UsageError
 from sloth.files import yaml_nodes
 from sloth.files.yaml_nodes import MAX_BYTES, MAX_DEPTH, Composer
-from sloth.files.yaml_text import yaml_text
-from sloth.kube.applying.difference import diff_objects
+from sloth.files.yaml_writer import yaml_text
+from sloth.kube.applying.field_diff import diff_objects
 from sloth.kube.applying.manifests import parse_manifests
 from sloth.manifests import sources
 from sloth.manifests.sources import Sources

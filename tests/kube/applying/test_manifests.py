@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import UsageError
 from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube.applying.manifests import parse_manifests
 from tests.kube.applying.readings import LOST, REFUSED, TAKEN, WORDS, A
 

@@ -4,10 +4,10 @@ import secrets
 
 import pytest
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube.applying.inventory import compute_apply_set_id
+from sloth.kube.applying.noop_detection import unchanged
 from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.unchanged import unchanged
 from tests.kube.applying.corpus import changed, items
 from tests.kube.test_contract import CRD, config, deployment
 

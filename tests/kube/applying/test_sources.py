@@ -13,11 +13,11 @@ import pytest
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.applying.manifests import parse_manifests
 from sloth.manifests.download import LIMIT, download
-from sloth.manifests.rendered import Chart, render_chart, render_kustomization
+from sloth.manifests.renderers import Chart, render_chart, render_kustomization
 from sloth.manifests.sources import Sources
 from tests.kube.addons.helm import helm as helm_folder
 
-COVERS = ("sloth/manifests/sources.py", "sloth/manifests/download.py", "sloth/manifests/rendered.py")
+COVERS = ("sloth/manifests/sources.py", "sloth/manifests/download.py", "sloth/manifests/renderers.py")
 
 TEXT = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n"
 

@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 from sloth.kube._sync.schemas import check_all, fetch
 from sloth.kube.applying.field_positions import ItemSelector, locate_field, parse_field_path
 from sloth.kube.applying.manifests import parse_manifests
+from sloth.kube.applying.schema_cache import SchemasFile
 from sloth.kube.applying.schemas import Schema
-from sloth.kube.applying.schemas_file import SchemasFile
 from sloth.kube.applying.validate import suggest_close_match, validate_object
 from sloth.kube.wire import Answer
 from tests.kube.played import Played

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.kube import AsyncClient
 from sloth.kube.losses import Write, find_all_losses, find_losses
-from sloth.kube.losses.definitions import list_dropped_crd_fields
+from sloth.kube.losses.crd_changes import list_dropped_crd_fields
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.testing.kube import Fault
 from tests.kube.losses.objects import (

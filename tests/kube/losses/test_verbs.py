@@ -7,17 +7,17 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.applying.consent import add_losses
+from sloth.kube.applying.data_loss_consent import add_losses
 from sloth.kube.applying.plan import Change, Plan, build_inventory_entry
+from sloth.kube.applying.plan_file import SavedPlan, check_plan_is_current
 from sloth.kube.applying.proposal import Proposal
-from sloth.kube.applying.saved import SavedPlan, check_plan_is_current
 from sloth.kube.losses import find_losses
 from sloth.kube.masked_values import ALLOW_MASKS
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.testing.kube import Fault
 from tests.kube.losses.objects import claim, make, secret, stateful_set
 
-COVERS = ("sloth/kube/applying/consent.py", "sloth/kube/applying/proposal.py", "sloth/kube/masked_values.py")
+COVERS = ("sloth/kube/applying/data_loss_consent.py", "sloth/kube/applying/proposal.py", "sloth/kube/masked_values.py")
 
 SET = "/apis/apps/v1/namespaces/default/statefulsets"
 RETENTION = {"whenScaled": "Delete", "whenDeleted": "Delete"}

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from sloth.analytics.maintenance import KINDS, build_lean_snapshot, predict_outages
+from sloth.analytics.drain_outages import KINDS, build_lean_snapshot, predict_outages
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.losses.writers import find_restart_writers, find_second_writers
+from sloth.kube.losses.concurrent_writers import find_restart_writers, find_second_writers
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.model.outage import list_drain_steps
 from sloth.operations.certificates.phase_outage import _predict_outages

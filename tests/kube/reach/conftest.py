@@ -7,8 +7,8 @@ import pytest
 
 from sloth.contracts.api import ApiEndpoint
 from sloth.kube.retry import Policy
+from sloth.ssh.api_tunnel import SshRoute
 from sloth.ssh.connect import ConnectTimeouts
-from sloth.ssh.route import SshRoute
 from sloth.testing.kube import FakeKube
 from tests.kube.streams.conftest import POD
 from tests.unit.ssh.ssh_server import Server

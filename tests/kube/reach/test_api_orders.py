@@ -7,8 +7,8 @@ import yaml
 
 from sloth.contracts import api
 from sloth.engine.adapters import Adapters
-from sloth.engine.journal import Journal, read_operation_log
-from sloth.engine.rehearse import wrap_for_dry_run
+from sloth.engine.dry_run import wrap_for_dry_run
+from sloth.engine.operation_log import Journal, read_operation_log
 from sloth.engine.runner import run_phases
 from sloth.errors import ConnectError, InternalError, KubernetesError, UsageError
 from sloth.model.cluster import Cluster

@@ -13,7 +13,7 @@ import pytest
 
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import ApiError
-from sloth.kube.streams.remote import STDOUT
+from sloth.kube.streams.exec_protocol import STDOUT
 
 # Answers one byte at a time is too slow for no machine: any pod's server would do. It says its port first.
 SERVER = """

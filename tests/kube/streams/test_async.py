@@ -8,7 +8,7 @@ import urllib.request
 import pytest
 
 from sloth.errors import ConnectError, KubernetesError, UsageError
-from sloth.kube.streams.remote import STDOUT
+from sloth.kube.streams.exec_protocol import STDOUT
 from sloth.testing.kube import Fault
 from tests.kube.streams.cases import SERVER, grown, tree
 

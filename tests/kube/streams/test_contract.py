@@ -4,9 +4,9 @@ import pytest
 
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import ApiError, Client
-from sloth.kube.streams import copying, process
-from sloth.kube.streams.channels import Piece
-from sloth.kube.streams.remote import STDERR
+from sloth.kube.streams import file_copy, process
+from sloth.kube.streams.exec_protocol import STDERR
+from sloth.kube.streams.websocket_channels import Piece
 from sloth.testing.kube import FakeKube, Fault
 from tests.kube.streams.cases import CASES, COPIES
 from tests.kube.streams.conftest import POD, QUICK
@@ -178,8 +178,8 @@ def test_many_streams_do_not_use_up_the_pool_of_requests(client):
 @pytest.mark.parametrize(("words", "code"), [(b"tar: no such folder\n", "kube/copy-failed"), (b"", "kube/stream-cut")])
 def test_a_cut_copy_is_explained_by_what_tar_said_before(tmp_path, words, code):
     (tmp_path / "x").touch()
-    send = copying.CopyToContainer(tmp_path / "x", "/there", follow=False)
+    send = file_copy.CopyToContainer(tmp_path / "x", "/there", follow=False)
     send.take(Piece(STDERR, words))
-    error = copying.explain_copy_error(ConnectError("kube/stream-cut", "cut", hint="again"), "web", send)
+    error = file_copy.explain_copy_error(ConnectError("kube/stream-cut", "cut", hint="again"), "web", send)
     assert error.code == code
     assert words.decode().strip() in error.detail

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sloth.kube.http_sync import Upgraded
-from sloth.kube.streams.line import UpgradedSocket
+from sloth.kube.streams.upgraded_socket import UpgradedSocket
 
 
 def upgraded(sock, early=b""):
@@ -58,7 +58,7 @@ def tls(certificate):
 @pytest.fixture(autouse=True)
 def no_keepalive(monkeypatch):
     """Which sockets of one process do not have."""
-    monkeypatch.setattr("sloth.kube.streams.line.enable_keepalive", lambda sock: None)
+    monkeypatch.setattr("sloth.kube.streams.upgraded_socket.enable_keepalive", lambda sock: None)
 
 
 def echo(sock):

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import ConnectError, KubernetesError
-from sloth.kube.streams.channels import FRAME_SIZE, Channels, Piece
-from sloth.kube.streams.ports import Port
-from sloth.kube.streams.remote import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V4, V5, ExecProtocol
+from sloth.kube.streams.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V4, V5, ExecProtocol
+from sloth.kube.streams.port_protocol import Port
+from sloth.kube.streams.websocket_channels import FRAME_SIZE, Channels, Piece
 
 OK = json.dumps({"status": "Success"}).encode()
 

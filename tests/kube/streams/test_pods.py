@@ -8,13 +8,13 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.kube._sync.pods import find_pod
 from sloth.kube.streams import pod_requests
-from sloth.kube.streams.copying import split_container_path
+from sloth.kube.streams.file_copy import split_container_path
 from sloth.kube.streams.listener import Mapping, mapping
 from sloth.kube.wire import Answer
-from sloth.kube.workloads.listing import default_container
+from sloth.kube.workloads.object_relations import default_container
 from tests.kube.played import Played
 
-COVERS = ("sloth/kube/workloads/listing.py",)
+COVERS = ("sloth/kube/workloads/object_relations.py",)
 
 
 def pod(name, *, ready=False, phase="Running", made="2026-01-01T00:00:00Z", leaving=False, **labels):

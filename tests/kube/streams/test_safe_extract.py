@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
 from sloth.kube.streams.safe_extract import Extraction, is_link_inside_copy
-from sloth.kube.streams.untar import Entry
-from sloth.model.words import make_printable
+from sloth.kube.streams.tar_reader import Entry
+from sloth.model.text_formatting import make_printable
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.streams.pack import Pack
-from sloth.kube.streams.untar import Entry, TarReader
+from sloth.kube.streams.tar_reader import Entry, TarReader
+from sloth.kube.streams.tar_writer import Pack
 
 NAMES = ["a", "dir/", "dir/" + "n" * 150, "d" * 90 + "/" + "e" * 90 + "/f", "ü/ñ", "sp ace\nline", "\udcff-no-utf8"]
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.applications.app import render_entry
+from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
+from sloth.addon_manager.render import with_addon_labels
 from sloth.applications.application import Application
-from sloth.applications.marker import render_marker
-from sloth.applications.owners import apply_ownership_policy
-from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
-from sloth.catalogue.render import with_addon_labels
+from sloth.applications.domain_ownership import apply_ownership_policy
+from sloth.applications.render import render_entry
+from sloth.applications.revision_marker import render_marker
 from sloth.kube import ApiError, Client, Impersonation
 from sloth.model.options import Options
 from sloth.model.spec import AddonSpec

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.applications.credentials import ACCOUNTS, issue_token
-from sloth.applications.owners import POLICY, apply_ownership_policy
+from sloth.applications.domain_ownership import POLICY, apply_ownership_policy
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, Client, Impersonation
 from sloth.model.options import Options
@@ -16,7 +16,7 @@ from tests.kube.tenants import routes
 from tests.kube.tenants.routes import FIRST, FREE, SITE, bind, build, create, expect, find_refusal, ingress, publish, service
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/owners.py", "sloth/applications/credentials.py", "templates/tenants")
+COVERS = ("sloth/applications/domain_ownership.py", "sloth/applications/credentials.py", "templates/tenants")
 OWNED, UNLISTED = "another namespace owns", "is not among the domains"
 CERT_MANAGER = "system:serviceaccount:cert-manager:cert-manager"
 EDIT = "system:aggregate-to-edit"  # no controller copies these rules to the role `edit`

@@ -5,11 +5,11 @@ import secrets
 import pytest
 
 from sloth.errors import ConfigError, KubernetesError, UsageError
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube import ApiError
 from sloth.model.options import Options
 from sloth.operations.addons.actions import show_addon
-from sloth.operations.tenants import live, storage
+from sloth.operations.tenants import cluster_tenants, storage_templates
 from sloth.operations.tenants.actions import create_tenant, delete_tenant, list_tenants, show_storage_templates, show_tenant
 from sloth.security.rbac import check_rbac
 
@@ -99,11 +99,11 @@ def test_a_namespace_of_others_is_not_taken_over_unless_it_is_labelled(shop, cli
 
 def test_what_a_deletion_loses_is_counted(shop, client):
     create(shop)
-    assert live.count_objects_to_delete(client, shop) == []
+    assert cluster_tenants.count_objects_to_delete(client, shop) == []
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     client.create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": claim}, shop)
     client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}, shop)
-    assert {row["kind"]: row["names"] for row in live.count_objects_to_delete(client, shop)} == {
+    assert {row["kind"]: row["names"] for row in cluster_tenants.count_objects_to_delete(client, shop)} == {
         "PersistentVolumeClaim": ["data"], "ConfigMap": ["settings"],
     }  # fmt: skip
 
@@ -149,7 +149,7 @@ def test_a_change_is_confirmed(shop):
 
 
 def test_storage_class_templates_are_accepted(client):
-    for each in storage.list_templates():
+    for each in storage_templates.list_templates():
         text = show_storage_templates(Options(), each["name"]).text
         assert [change.action for change in client.manifests.plan(text).changes] == ["create"]
         assert each["summary"]

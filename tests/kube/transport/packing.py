@@ -5,7 +5,7 @@ from __future__ import annotations
 from google.protobuf.message_factory import GetMessageClass
 
 from sloth.kube.protobuf.decoding import MAGIC
-from sloth.kube.protobuf.descriptions import RUNTIME, load_descriptors
+from sloth.kube.protobuf.descriptors import RUNTIME, load_descriptors
 
 
 def message_class(name):

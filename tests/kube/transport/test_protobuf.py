@@ -14,11 +14,11 @@ from hypothesis import strategies as st
 
 from sloth.errors import UsageError
 from sloth.kube import Client
-from sloth.kube.builtin import BUILTIN
-from sloth.kube.protobuf import descriptions as described
-from sloth.kube.protobuf import values
+from sloth.kube.builtin_kinds import BUILTIN
+from sloth.kube.protobuf import descriptors as described
+from sloth.kube.protobuf import special_types
 from sloth.kube.protobuf.decoding import NotUnderstoodError, decode
-from sloth.kube.protobuf.descriptions import META, load_descriptors
+from sloth.kube.protobuf.descriptors import META, load_descriptors
 from sloth.kube.protobuf.negotiation import PROTOBUF, WatchFrameDecoder
 from sloth.kube.wire import Request
 from sloth.testing.kube import Fault
@@ -137,17 +137,17 @@ def test_what_is_empty():
     ],
 )  # fmt: skip
 def test_durations_as_go_writes_them(nanoseconds, text):
-    assert values.convert_duration(message_class(f"{META}.Duration")(duration=nanoseconds)) == text
+    assert special_types.convert_duration(message_class(f"{META}.Duration")(duration=nanoseconds)) == text
 
 
 @given(st.datetimes(datetime(1900, 1, 1), datetime(9999, 1, 1), timezones=st.just(UTC)))
 def test_times(moment):
     seconds = int((moment.replace(microsecond=0) - datetime(1970, 1, 1, tzinfo=UTC)).total_seconds())
     time, micro = message_class(f"{META}.Time"), message_class(f"{META}.MicroTime")
-    assert values.convert_time(time(seconds=seconds, nanos=5)) == moment.strftime("%Y-%m-%dT%H:%M:%SZ")
-    found = values.convert_micro_time(micro(seconds=seconds, nanos=moment.microsecond * 1000 + 999))
+    assert special_types.convert_time(time(seconds=seconds, nanos=5)) == moment.strftime("%Y-%m-%dT%H:%M:%SZ")
+    found = special_types.convert_micro_time(micro(seconds=seconds, nanos=moment.microsecond * 1000 + 999))
     assert found == moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-    assert (values.convert_time(time()), values.convert_micro_time(micro())) == (None, None)
+    assert (special_types.convert_time(time()), special_types.convert_micro_time(micro())) == (None, None)
 
 
 def test_an_object_within_an_object_in_either_form():

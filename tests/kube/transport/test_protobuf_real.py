@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from sloth.kube import ApiError, AsyncClient, Client
-from sloth.kube.protobuf.descriptions import load_descriptors
+from sloth.kube.protobuf.descriptors import load_descriptors
 from sloth.kube.protobuf.negotiation import PROTOBUF, WatchFrameDecoder
 from tests.kube.changes.pem import signing_request
 from tests.kube.conftest import QUICK

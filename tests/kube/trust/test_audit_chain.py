@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from sloth.errors import StateError
-from sloth.kube.audit.chain import ChainPosition, Verifier, verify_line_hash
+from sloth.kube.audit.hash_chain import ChainPosition, Verifier, verify_line_hash
 from sloth.kube.audit.journal import Journal
 from sloth.kube.audit.reading import entries, verify
 

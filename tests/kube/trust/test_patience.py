@@ -13,7 +13,7 @@ from sloth.kube import Client, Connection, retry
 from sloth.kube._sync import transport
 from sloth.kube.retry import count_outage_seconds, retry_reads_briefly, retry_through_outages, suspend_outage_retries
 from sloth.kube.wire import Answer, Broken, Request
-from sloth.model.last_write import allow_after_interrupt
+from sloth.model.write_after_interrupt import allow_after_interrupt
 from sloth.runtime.api_transport import CheckBeforeRequest
 
 JOBS = Request("POST", "/apis/batch/v1/namespaces/shop/jobs")

@@ -172,7 +172,7 @@ def test_a_real_server_takes_us_for_whom_we_act_as(real_server):
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
 
     def who(client):
-        from sloth.kube.calls import request_object
+        from sloth.kube.generator_calls import request_object
         from sloth.kube.wire import Request, dumps
 
         path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"

@@ -6,13 +6,13 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import StateError, UsageError
-from sloth.files.durable import replace_file
+from sloth.files.atomic_write import replace_file
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation, Oidc
 from sloth.model.secret import Secret
 from sloth.state import crypt
 from sloth.state.vault import Vault
 
-COVERS = ("sloth/state/vault.py", "sloth/files/durable.py")
+COVERS = ("sloth/state/vault.py", "sloth/files/atomic_write.py")
 
 FULL = Connection(
     "https://h",

@@ -123,7 +123,7 @@ class Hand:
             self.client.patch("pods", name, {"status": ready_status(pod)}, namespace, subresource="status")
 
     def _bind(self, name, namespace, node) -> None:
-        from sloth.kube.calls import request_object
+        from sloth.kube.generator_calls import request_object
         from sloth.kube.wire import JSON, Request, dumps
 
         target = {"apiVersion": "v1", "kind": "Node", "name": node}

@@ -10,8 +10,8 @@ import pytest
 
 from sloth.backup.scripts import RUN, render_template
 from sloth.backup.timer import OWN, UNITS
-from sloth.health.holds import build_holds_query, check_stopped_workloads
-from sloth.health.operations import build_restores_query, check_restores
+from sloth.health.backup_holds import build_holds_query, check_stopped_workloads
+from sloth.health.unfinished_operations import build_restores_query, check_restores
 from sloth.kube.losses import find_losses
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.operations.backup.namespace.manifests import UNFINISHED

@@ -5,10 +5,10 @@ from itertools import count
 
 import pytest
 
-from sloth.backup import coverage
-from sloth.cluster.claims.copies import read_volume_backups
-from sloth.cluster.claims.request import RestoreRequest
-from sloth.cluster.claims.restore import restore_claims
+from sloth.backup import pvc_coverage
+from sloth.cluster.volume_restore.backup_choice import read_volume_backups
+from sloth.cluster.volume_restore.request import RestoreRequest
+from sloth.cluster.volume_restore.restore import restore_claims
 from sloth.errors import Interrupted
 from sloth.kube import Client
 from sloth.model.volume import parse_persistent_volume
@@ -167,10 +167,10 @@ def test_claims_of_a_dead_node_move_together_also_if_the_run_ends_while_a_volume
 
 
 def test_kubectl_prints_what_health_reads(shop, server):
-    printed = server.kubectl("default", "get", "pv", "-o", f"jsonpath={{range .items[*]}}{coverage.COLUMNS}{{end}}")
+    printed = server.kubectl("default", "get", "pv", "-o", f"jsonpath={{range .items[*]}}{pvc_coverage.COLUMNS}{{end}}")
     rows = [
         parse_persistent_volume(item)
-        for item in coverage.parse_persistent_volumes([line.split("\t") for line in printed.splitlines()])
+        for item in pvc_coverage.parse_persistent_volumes([line.split("\t") for line in printed.splitlines()])
     ]
     assert len(rows) == 2 and rows == [parse_persistent_volume(item) for item in shop.api.list("pv")]
 

@@ -88,7 +88,7 @@ def test_the_clusters_of_sloth_come_before_contexts(ask, monkeypatch):
     )
 
     def one(name):
-        from sloth.cli.kube.query import Answer
+        from sloth.cli.kube.get_query import Answer
 
         return get.Result(name, Answer([], "default"))
 

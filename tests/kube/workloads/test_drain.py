@@ -8,7 +8,7 @@ import pytest
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.kube._sync.drain import cordon, drain, hold
-from sloth.kube.calls import request_object
+from sloth.kube.generator_calls import request_object
 from sloth.kube.wire import JSON, Request, dumps
 from sloth.kube.workloads.drain_rules import Rules
 from sloth.kube.workloads.triage import MIRROR, Allow, triage

@@ -11,7 +11,7 @@ import time
 import pytest
 
 from sloth.cli.kube.formats.table_watch import TableWatch
-from sloth.cli.kube.query import Question
+from sloth.cli.kube.get_query import Question
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.watch import watch_objects
 from sloth.kube.api import Select

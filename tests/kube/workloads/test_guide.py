@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.cli.kube.lookup import find
+from sloth.cli.kube.subcommand_lookup import find
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
 from tests.kube.verbs import parsers

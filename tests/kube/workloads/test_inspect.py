@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.cli.kube.usage import read_node_usage
+from sloth.cli.kube.resource_usage import read_node_usage
 from sloth.errors import CredentialsError, KubernetesError
 from sloth.kube._sync.events import events
-from sloth.kube.describing.sections import describe
+from sloth.kube.describing.describe_object import describe
 from sloth.kube.workloads.events import EventSubject, format_event_row, sort_by_last_seen
 from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, parse_quantity
 from sloth.kube.workloads.times import format_age, format_duration, when

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.cli.kube.formats.columns import format_columns_table, parse_columns, parse_columns_file
+from sloth.cli.kube.formats.custom_columns import format_columns_table, parse_columns, parse_columns_file
 from sloth.errors import UsageError
 from sloth.kube.workloads.jsonpath import format_value, parse, render
 from tests.tools import missing

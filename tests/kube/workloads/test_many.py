@@ -11,7 +11,7 @@ from sloth.cli.kube import multi_cluster
 from sloth.cli.kube.multi_cluster import build_table_outcome, run_in_clusters
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import KubernetesError
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube import Client
 from sloth.model.options import Options, Outcome
 from sloth.testing.kube import FakeKube
@@ -250,7 +250,7 @@ def test_changes_of_several_clusters(two, monkeypatch):
     """Rows of both as they come, under one first line; the one that cannot is said at once."""
     import time
 
-    from sloth.cli.kube.query import Question
+    from sloth.cli.kube.get_query import Question
     from sloth.cli.kube.watch import watch_objects
     from tests.kube.workloads.test_get_watch import Screen
 

@@ -17,12 +17,12 @@ from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.operations.upgrade.look_api import inspect_through_api
+from sloth.operations.upgrade.inspect_api import inspect_through_api
 from sloth.phases.drain import build_drain_rules, drain_nodes
-from sloth.phases.outages import FindPendingPods, PredictOutages
-from sloth.phases.rolling.checks import check_budgets
-from sloth.phases.rolling.finding import get_severity_label
-from sloth.phases.rolling.overview import build_overview_script, parse_overview, split_sections
+from sloth.phases.nodes.outages import FindPendingPods, PredictOutages
+from sloth.phases.nodes.rolling.checks import check_budgets
+from sloth.phases.nodes.rolling.finding import get_severity_label
+from sloth.phases.nodes.rolling.overview import build_overview_script, parse_overview, split_sections
 from tests.kube.real import binary
 from tests.kube.workloads.cluster import ControlledKube, Hand
 from tests.kube.workloads.conftest import eventually, make_node
@@ -31,12 +31,12 @@ from tests.mirrored import find_newest
 from tests.tools import missing
 
 COVERS = (
-    "sloth/phases/rolling/checks.py",
+    "sloth/phases/nodes/rolling/checks.py",
     "sloth/model/outage.py",
     "sloth/phases/drain.py",
-    "sloth/phases/rolling/overview.py",
-    "sloth/operations/upgrade/look_api.py",
-    "sloth/phases/outages.py",
+    "sloth/phases/nodes/rolling/overview.py",
+    "sloth/operations/upgrade/inspect_api.py",
+    "sloth/phases/nodes/outages.py",
 )
 
 HOST = "kubernetes.io/hostname"

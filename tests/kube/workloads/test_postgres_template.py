@@ -2,8 +2,8 @@
 
 import pytest
 
+from sloth.addon_manager.apply_set import plan_apply_set
 from sloth.applications.postgres import KEYS, create_password, lacks_password, render_database
-from sloth.catalogue.apply_set import plan_apply_set
 from sloth.errors import KubernetesError
 from tests.kube.workloads.conftest import eventually
 

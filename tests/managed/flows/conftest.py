@@ -13,7 +13,7 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import Client
-from sloth.managed import images, reach
+from sloth.managed import api_connection, images
 from sloth.runtime import managed
 from tests.kube.real import OFFLINE_FLAGS, RealKube
 from tests.managed.flows.service import Cloud, Rented
@@ -59,7 +59,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setattr(registry, "names", lambda kind: (*names(kind), *(["rented"] if kind == "distributions" else [])))
     monkeypatch.setattr(registry, "_load", lambda kind, name: service if name == "rented" else load(kind, name))
     monkeypatch.setattr(images, "find_digest", lambda ref, spec: DIGEST)
-    monkeypatch.setattr(reach, "_TRIES", 1)
+    monkeypatch.setattr(api_connection, "_TRIES", 1)
     for name, value in {"SLOTH_DATA_DIR": tmp_path / "data", "KUBECONFIG": tmp_path / "config"}.items():
         monkeypatch.setenv(name, str(value))
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):

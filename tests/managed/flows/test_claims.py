@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from sloth.backup.coverage import SCRATCH
-from sloth.backup.selection import LABEL
+from sloth.backup.pvc_coverage import SCRATCH
+from sloth.backup.volume_selection import LABEL
 from tests.kube.workloads.conftest import eventually
 
 KINDS = {"VolumeSnapshot": "snapshot.storage.k8s.io", "PodVolumeBackup": "velero.io"}

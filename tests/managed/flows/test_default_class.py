@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.contracts.managed import Managed
-from sloth.managed.default_class import ENCRYPTED
+from sloth.managed.default_storage_class import ENCRYPTED
 
 DEFAULT = "storageclass.kubernetes.io/is-default-class"
 

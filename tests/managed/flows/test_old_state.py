@@ -4,13 +4,13 @@ import shutil
 
 import pytest
 
-from sloth.cluster.commands import UP
+from sloth.cluster.command_requirements import UP
 from sloth.errors import ConnectError, Interrupted, StateError
 from sloth.model.options import Options
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
-from sloth.runtime.sync.managed_guard import NAME, NAMESPACE, ManagedGuard
-from sloth.state.owner import whoami
+from sloth.runtime.state_sync.managed_guard import NAME, NAMESPACE, ManagedGuard
+from sloth.state.lock_owner import whoami
 from tests.managed.flows.conftest import WORK
 
 OLD = "--state-dir old"

@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from sloth import phases
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
 from sloth.cli import init_questions
 from sloth.config.load import load
 from sloth.errors import ConfigError, UsageError
@@ -20,7 +20,7 @@ from sloth.model.command_needs import Command
 from sloth.model.options import Options
 from sloth.operations.outdated import actions as outdated
 from sloth.runtime.context import run_context
-from sloth.web.runs.form import ClusterForm, list_choices, render_spec
+from sloth.web.runs.new_cluster_form import ClusterForm, list_choices, render_spec
 from tests.managed.flows.conftest import WORK
 
 FIELDS = [

@@ -27,13 +27,13 @@ SDKS = {
 def main(name: str, words: list[str]) -> None:
     from sloth import registry
     from sloth.clouds import public_address
-    from sloth.managed import images, reach
-    from sloth.pulumi import patience
+    from sloth.managed import api_connection, images
+    from sloth.pulumi import retry
 
     socket.getaddrinfo = fenced
     public_address.ask = lambda services: f"{os.environ['TEST_ADDRESS']}/32"
-    patience.PAUSE = patience.BUSY_PAUSE = reach._PAUSE = 0.05
-    reach._TRIES = 2
+    retry.PAUSE = retry.BUSY_PAUSE = api_connection._PAUSE = 0.05
+    api_connection._TRIES = 2
     images.find_digest = lambda ref, spec: "sha256:" + "ab" * 32
     if words:
         run(words)

@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.config.load import load, load_recorded_spec
 from sloth.managed.layout import build_node_pool
-from sloth.pulumi import managed
+from sloth.pulumi import managed_cluster
 from sloth.pulumi.events import Report
 from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds import strict
@@ -124,15 +124,17 @@ def sloth(name, plane, tmp_path, monkeypatch):
         for variable, value in shop.env.items():
             monkeypatch.setenv(variable, value)
         monkeypatch.chdir(shop.folder)
-        monkeypatch.setattr(managed, "query_cloud", lambda engine, question: strict.run(shop.fake, question))
+        monkeypatch.setattr(managed_cluster, "query_cloud", lambda engine, question: strict.run(shop.fake, question))
         yield shop, lambda line: json.loads(CliRunner().invoke(app, f"{line} -o json".split(), catch_exceptions=False).stdout)
 
 
 def test_every_field_gives_an_update_or_a_refusal_that_names_it(sloth, monkeypatch):
     shop, run = sloth
-    plans, guarded = [], managed.PulumiManagedService._guarded
+    plans, guarded = [], managed_cluster.PulumiManagedService._guarded
     monkeypatch.setattr(
-        managed.PulumiManagedService, "_guarded", lambda self, plan, going: plans.append(plan) or guarded(self, plan, going)
+        managed_cluster.PulumiManagedService,
+        "_guarded",
+        lambda self, plan, going: plans.append(plan) or guarded(self, plan, going),
     )
     assert not run("up").get("errors")
     built, given = plans[0], copy.deepcopy(shop.document)
@@ -142,7 +144,7 @@ def test_every_field_gives_an_update_or_a_refusal_that_names_it(sloth, monkeypat
             Report() if vars(plan) | {"running": "", "counts": {}, "observed": {}} == vars(built) else guarded(self, plan, going)
         )
 
-    monkeypatch.setattr(managed.PulumiManagedService, "_guarded", unless_unchanged)
+    monkeypatch.setattr(managed_cluster.PulumiManagedService, "_guarded", unless_unchanged)
     wrong, updates, refused = {}, {}, 0
     for path, values in changes_of(shop.name, given):
         shop.document = copy.deepcopy(given)

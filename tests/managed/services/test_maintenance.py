@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.clouds.owning import collect_ownership_marks
+from sloth.clouds.property_ownership import collect_ownership_marks
 from sloth.model.maintenance import MaintenanceSpec
-from sloth.pulumi.kept import examine_property
+from sloth.pulumi.property_ownership import examine_property
 from tests.clouds import strict
 from tests.managed.services.samples import declare, plan, plugins, pool, spec
 

@@ -11,12 +11,12 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
-from sloth.artifacts import oci
-from sloth.artifacts.image import OWN_PYTHON, Image
+from sloth.artifacts import oci_archive
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.layered_image import OWN_PYTHON, Image
 from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.registry_pull import pull_image_archive
 from sloth.artifacts.registry_push import choose_http_settings
-from sloth.artifacts.store import Store
 from sloth.cli.main import app
 from sloth.errors import SlothError
 from sloth.kube import Client
@@ -321,4 +321,4 @@ def test_a_registry_gets_the_login_of_docker(tmp_path, monkeypatch):
         (tmp_path / "config.json").write_text(json.dumps({"auths": {address: {"username": "ann", "password": "sesame"}}}))
         assert RegistryDelivery(address, Registries()).deliver([image]) > 0
         pull_image_archive(image.reference(address), tmp_path / "pulled", http=choose_http_settings(address), arch="amd64")
-    assert oci.read_archive_digest(tmp_path / "pulled") == f"sha256:{image.manifest.sha256}"
+    assert oci_archive.read_archive_digest(tmp_path / "pulled") == f"sha256:{image.manifest.sha256}"

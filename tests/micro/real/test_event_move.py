@@ -17,7 +17,7 @@ from sloth.micro.brokers import streams
 from sloth.micro.brokers.base import Message
 from sloth.micro.brokers.nats import NatsBroker
 from sloth.micro.events import list_handlers
-from sloth.operations.micro.deployment.broker import render_jetstream_config
+from sloth.operations.micro.deployment.broker_objects import render_jetstream_config
 from tests.e2e.cluster import curl, eventually
 from tests.micro.moving import Payments
 from tests.micro.peers import Peer, serve

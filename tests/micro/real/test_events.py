@@ -13,7 +13,7 @@ from nats import connect
 from sloth.errors import ConfigError
 from sloth.kube.retry import Policy
 from sloth.micro import Service, current, on, publish
-from sloth.micro.brokers import Message, nats, open_broker, puller, use_broker
+from sloth.micro.brokers import Message, jetstream_consumer, nats, open_broker, use_broker
 from sloth.micro.brokers.memory import MemoryBroker
 from sloth.micro.brokers.streams import STREAM
 from sloth.micro.context import remaining_seconds
@@ -58,7 +58,7 @@ class Books(Mail):
 @pytest.fixture
 def server(request, tmp_path, monkeypatch):
     """Sets SLOTH_BROKER. None for the memory broker."""
-    monkeypatch.setattr(puller, "_REDELIVERY", Policy(first=0.01, longest=0.05))
+    monkeypatch.setattr(jetstream_consumer, "_REDELIVERY", Policy(first=0.01, longest=0.05))
     if request.param == "memory":
         monkeypatch.delenv("SLOTH_BROKER", raising=False)
         yield None

@@ -15,8 +15,8 @@ from sloth.micro import File, Form, Service, post
 from sloth.micro.describe import describe_service
 from sloth.micro.forms import encode_form
 from sloth.micro.gateway.annotations import build_route_annotations
+from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.sources import build_route_table
 from sloth.micro.routes import PREFIX_ANNOTATION
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, until
 from tests.micro.server import served

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from sloth.micro.describe import describe_service
+from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.sources import build_route_table
 from sloth.micro.gateway.tokens import create_key, project_issuer
 from sloth.micro.routes import JWT_ANNOTATION, PREFIX_ANNOTATION, PROJECT_LABEL, ROUTES_ANNOTATION
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, until

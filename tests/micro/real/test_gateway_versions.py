@@ -7,8 +7,8 @@ import pytest
 from msgspec.structs import replace
 
 from sloth.micro.gateway.annotations import build_route_annotations
+from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.sources import build_route_table
 from sloth.micro.gateway.tokens import create_key, public_jwks
 from sloth.micro.gateway.versions import (
     build_pod_annotations,

@@ -13,8 +13,8 @@ import msgspec
 import pytest
 
 from sloth.kube import AsyncClient, Client, Impersonation
-from sloth.micro.gateway import pilot, pod, sources
-from sloth.micro.gateway.documents import MAX_BYTES, fetch_document
+from sloth.micro.gateway import pilot, pod, service_discovery
+from sloth.micro.gateway.openapi_fetcher import MAX_BYTES, fetch_document
 from sloth.micro.routes import OPENAPI_ANNOTATION, ROUTES_ANNOTATION
 from sloth.testing.kube import FakeKube
 from tests.kube.real import RealKube
@@ -132,7 +132,9 @@ def least_rights(client, connection):
 
 def test_claims_events_and_endpoints_on_a_real_api_server(kube, tmp_path, monkeypatch):
     # The API refuses endpoints on the loopback, so the slices name an address for documentation, to which nothing is sent.
-    monkeypatch.setattr(pilot, "find_endpoints", lambda *of: [("127.0.0.1", port) for _, port in sources.find_endpoints(*of)])
+    monkeypatch.setattr(
+        pilot, "find_endpoints", lambda *of: [("127.0.0.1", port) for _, port in service_discovery.find_endpoints(*of)]
+    )
     settings, host = tmp_path / "settings.json", "203.0.113.1"
     settings.write_text(json.dumps({"jwt": JWT}))
     with (

@@ -161,7 +161,7 @@ def test_who_cannot_read_the_gateway_names_it_and_hears_of_refusals(shop, client
 
     monkeypatch.setattr(gateway, "find_gateway", lambda _: gateway.InstalledGateway("", "", None))
     monkeypatch.setattr(rollout, "wait_ready", lambda *_, **__: None)
-    monkeypatch.setattr("sloth.operations.micro.deployment.refusals.time", SimpleNamespace(sleep=refuse))  # after the rollout
+    monkeypatch.setattr("sloth.operations.micro.deployment.route_checks.time", SimpleNamespace(sleep=refuse))  # after the rollout
     shop.write("deploy.gateway = false")
     assert [shop.deploy(*words, code=10)["code"] for words in ([], ["--render"])] == ["micro/no-policy"] * 2
     shop.write('deploy.gateway_namespace = "edge"')

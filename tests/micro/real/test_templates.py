@@ -7,14 +7,14 @@ import subprocess
 import pytest
 import yaml
 
+from sloth.addon_manager.definition import load_addon
 from sloth.applications import postgres
-from sloth.applications.domain import render_ingress_objects
-from sloth.catalogue.folder import load_addon
-from sloth.config.assemble import values_schema
-from sloth.config.validator import find_schema_errors
+from sloth.applications.ingress import render_ingress_objects
+from sloth.config.schema_assembly import values_schema
+from sloth.config.schema_validator import find_schema_errors
 from sloth.errors import KubernetesError
+from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.sources import build_route_table
 from sloth.operations.addons.set_values import parse_settings
 from sloth.operations.micro.deployment import database, rollout
 from tests.kube.addons.helm import helm

@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from sloth.kube import AsyncClient, Client
-from sloth.micro.gateway import pilot, sources
-from sloth.operations.micro.deployment import actions, history, rollout, services
-from sloth.operations.micro.deployment.target import Target
+from sloth.micro.gateway import pilot, service_discovery
+from sloth.operations.micro.deployment import actions, history, rollout, service_objects
+from sloth.operations.micro.deployment.target_cluster import Target
 from tests.kube.workloads.cluster import NODE, ControlledKube, Hand, ready_status
 from tests.micro.envoy import JWT, Echo, Gateway, load, until
 from tests.micro.real import test_deploy
@@ -72,7 +72,9 @@ def gateway(kube, shop, client, tmp_path, monkeypatch):
     with Gateway() as made, ExitStack() as stack:
         # The API refuses endpoints on the loopback, so pods have addresses for documentation, to which nothing is sent.
         real = {f"203.0.113.{each}": ("127.0.0.1", stack.enter_context(Echo(each)).port) for each in (1, 2, 3)}
-        monkeypatch.setattr(pilot, "find_endpoints", lambda *of: [real[host] for host, _ in sources.find_endpoints(*of)])
+        monkeypatch.setattr(
+            pilot, "find_endpoints", lambda *of: [real[host] for host, _ in service_discovery.find_endpoints(*of)]
+        )
         task = made.wait(start())
         yield made
         made.wait(stop())
@@ -159,7 +161,7 @@ def test_a_rollback_brings_back_services_with_their_routes(shop, client, gateway
 
 def test_pods_of_an_older_sloth_keep_their_routes_also_after_an_undo(shop, client, gateway, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(services, "build_pod_annotations", lambda _: {})
+        patch.setattr(service_objects, "build_pod_annotations", lambda _: {})
         deploy(shop, 1, Orders="/orders")
     failed = deploy(shop, 2, BROKEN, wait="0", Orders="/latest")
     assert [each["path"] for each in failed["routes"]] == ["/orders"]

@@ -8,7 +8,7 @@ from prometheus_client import REGISTRY
 
 from sloth.kube.retry import Policy
 from sloth.micro import Service, on, publish
-from sloth.micro.brokers import open_broker, puller, streams, upkeep
+from sloth.micro.brokers import jetstream_consumer, open_broker, stream_maintenance, streams
 from sloth.micro.brokers.base import format_handlers
 from sloth.micro.testing import serving
 from sloth.operations.micro.events import _format_answer
@@ -49,15 +49,15 @@ async def test_old_events_of_a_handler_are_reported_and_stay(monkeypatch, caplog
     def read_metric():
         return REGISTRY.get_sample_value("sloth_events_overdue", {"subscription": "mail-thank-Paid"})
 
-    monkeypatch.setattr(upkeep, "INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr(stream_maintenance, "INTERVAL_SECONDS", 0.05)
     await establish(Mail())
     await publish_all(range(3))
     await publish(Shipped(1))
     async with open_broker().connected() as client:
-        await upkeep.inspect_stream(client)
+        await stream_maintenance.inspect_stream(client)
     assert list((await count_waiting()).values()) == [1, 3] and read_metric() is None
-    monkeypatch.setattr(upkeep, "_OVERDUE", timedelta())
-    monkeypatch.setattr(upkeep, "_UNCLAIMED_AGE", timedelta())
+    monkeypatch.setattr(stream_maintenance, "_OVERDUE", timedelta())
+    monkeypatch.setattr(stream_maintenance, "_UNCLAIMED_AGE", timedelta())
     await until(lambda: read_metric() == 3 and "_unclaimed-orders-shipped: deleted 1 events" in caplog.text)
     assert "mail-thank-Paid: 3 events wait" in caplog.text
     async with serving(mail := Mail()):
@@ -71,7 +71,7 @@ async def test_the_first_handler_gets_what_was_too_young_to_drop():
     await publish_all([70, 71])
     async with open_broker().connected() as client:
         limit = (await client.jetstream().get_msg(streams.STREAM, 71)).time - timedelta(milliseconds=20)
-        assert await upkeep.drop_events(client, "_unclaimed-Paid", before=limit) == 70
+        assert await stream_maintenance.drop_events(client, "_unclaimed-Paid", before=limit) == 70
     async with serving(mail := Mail()):
         await until(lambda: 71 in mail.orders)
     assert mail.orders == [70, 71]
@@ -115,7 +115,7 @@ async def test_a_running_version_names_and_keeps_the_events_of_its_former_handle
         return [REGISTRY.get_sample_value("sloth_events_stranded", {"subscription": name}) for name in stranded]
 
     stranded = [f"{service}-thank-Paid" for service in named]
-    monkeypatch.setattr(upkeep, "INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr(stream_maintenance, "INTERVAL_SECONDS", 0.05)
     await establish(Mail(), Books())  # as an earlier release left them
     for project, service in (("bank", Books()), (owner, Mail())):
         monkeypatch.setenv("SLOTH_SUBSCRIPTION_OWNER", project)
@@ -136,7 +136,7 @@ async def test_a_running_version_names_and_keeps_the_events_of_its_former_handle
 @pytest.mark.parametrize("is_existing", [False, True])
 @in_loop
 async def test_over_a_thousand_failing_events_hold_up_no_other(monkeypatch, caplog, is_existing):
-    monkeypatch.setattr(puller, "_REDELIVERY", Policy(draw=lambda _: 300))
+    monkeypatch.setattr(jetstream_consumer, "_REDELIVERY", Policy(draw=lambda _: 300))
     await publish_all(range(1101))
     if is_existing:
         async with managing() as manager:

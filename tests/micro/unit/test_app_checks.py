@@ -6,8 +6,8 @@ from sloth.errors import ConfigError
 from sloth.micro.gateway.settings import GatewaySettings
 from sloth.micro.routes import PEERS_VARIABLE, PREFIX_ANNOTATION
 from sloth.operations.micro.deployment.gateway import InstalledGateway
-from sloth.operations.micro.deployment.neighbours import warn_of_gateway_omissions
-from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
+from sloth.operations.micro.deployment.path_prefixes import check_prefixed_apps
+from sloth.operations.micro.deployment.sharing_checks import warn_of_gateway_omissions
 from sloth.operations.micro.project import Described
 from tests.micro.envoy import route
 from tests.micro.unit.test_own_broker import create_release, create_target

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import pytest
 
-from sloth.operations.micro.running.children import ChildProcess
+from sloth.operations.micro.running.child_process import ChildProcess
 
 
 @pytest.mark.parametrize("turns", range(1, 5))

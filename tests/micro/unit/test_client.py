@@ -9,7 +9,7 @@ from prometheus_client import REGISTRY
 from sloth.errors import ConfigError
 from sloth.kube.retry import Policy
 from sloth.micro import Breaker, Service, current, deadline, delete, get, post
-from sloth.micro.client import calls, pool
+from sloth.micro.client import calls, endpoint_pool
 from sloth.micro.client.breaker import Circuit
 from sloth.micro.client.transport import Response, TransportError
 from sloth.micro.registries import Endpoint
@@ -66,8 +66,8 @@ def quick(monkeypatch):
     for name in ("SLOTH_REGISTRY", "SLOTH_BROKER"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr(calls, "_BACKOFF", Policy(first=0.001))
-    monkeypatch.setattr(pool, "_BACKOFF", Policy(first=0.001, longest=0.01))
-    monkeypatch.setattr(pool, "CHECK_SECONDS", 0.01)
+    monkeypatch.setattr(endpoint_pool, "_BACKOFF", Policy(first=0.001, longest=0.01))
+    monkeypatch.setattr(endpoint_pool, "CHECK_SECONDS", 0.01)
 
 
 def read_metric(name, **labels):

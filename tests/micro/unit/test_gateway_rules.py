@@ -6,11 +6,11 @@ import pytest
 
 from sloth.errors import ConfigError
 from sloth.micro.gateway.cache import ResponseCache
-from sloth.micro.gateway.claims import MAX_ROUTES, Claimant, decide_claims
 from sloth.micro.gateway.docs import merge_openapi
 from sloth.micro.gateway.export import export_objects
+from sloth.micro.gateway.route_claims import MAX_ROUTES, Claimant, decide_claims
+from sloth.micro.gateway.service_discovery import build_route_table, find_endpoints
 from sloth.micro.gateway.settings import DEV_ISSUER, read_settings
-from sloth.micro.gateway.sources import build_route_table, find_endpoints
 from sloth.micro.gateway.tokens import create_key, public_jwks
 from sloth.micro.routes import GATEWAY_ANNOTATION, OPENAPI_ANNOTATION, ROUTES_ANNOTATION, Rules, check_route, routes_from_openapi
 from tests.micro.envoy import JWT, KEY, route

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import UsageError
 from sloth.model.options import Options
-from sloth.operations.micro.deployment.target import TargetOptions, open_target
+from sloth.operations.micro.deployment.target_cluster import TargetOptions, open_target
 
 CONFIG = {
     "clusters": [{"name": "trial", "cluster": {"server": "https://127.0.0.1:1"}}],

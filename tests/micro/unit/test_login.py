@@ -11,9 +11,9 @@ from aiohttp.test_utils import TestServer
 
 from sloth.errors import ConfigError
 from sloth.micro import Caller, Fault, JwtGuard, Login, Service, current, get, stream, streams, tokens
-from sloth.micro.gateway.claims import Claimant, decide_claims
 from sloth.micro.gateway.docs import merge_openapi
 from sloth.micro.gateway.export import export_objects
+from sloth.micro.gateway.route_claims import Claimant, decide_claims
 from sloth.micro.gateway.settings import read_settings
 from sloth.micro.openapi import create_openapi
 from sloth.micro.routes import check_route, find_routes_missing_login

@@ -12,9 +12,9 @@ from types import SimpleNamespace
 import pytest
 from typer.testing import CliRunner
 
-from sloth.artifacts.image import write_layer
+from sloth.artifacts.layered_image import write_layer
 from sloth.cli.main import app
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import SlothError
 from sloth.files.env_file import read_secret_file
 from sloth.micro.gateway.tokens import create_key, public_jwks
@@ -22,10 +22,10 @@ from sloth.operations.micro import command
 from sloth.operations.micro.dependencies.pins import read_pins
 from sloth.operations.micro.deploy_settings import read_deploy_settings
 from sloth.operations.micro.deployment.readiness import wait_for_gateway_response
-from sloth.operations.micro.deployment.target import Target
-from sloth.operations.micro.images import code
+from sloth.operations.micro.deployment.target_cluster import Target
+from sloth.operations.micro.env_variables import read_env_file, read_local_variables
+from sloth.operations.micro.images import project_files
 from sloth.operations.micro.project import describe_project, load_project
-from sloth.operations.micro.variables import read_env_file, read_local_variables
 
 COVERS = ("sloth/files/env_file.py",)
 
@@ -128,8 +128,8 @@ def test_the_image_gets_neither_ignored_files_nor_credentials(tmp_path, reposito
     others |= {".sloth/key": "", "env/pyvenv.cfg": "", "shop/__pycache__/a.pyc": "", "sloth.yaml": "a: b"}
     others |= {
         "being-rendered.yaml": "",
-        "shop.yaml": code.EXPORT_HEADER,
-        "chart/Chart.yaml": code.EXPORT_HEADER,
+        "shop.yaml": project_files.EXPORT_HEADER,
+        "chart/Chart.yaml": project_files.EXPORT_HEADER,
         "chart/values.yaml": "a",
     }
     folder = write(tmp_path / "shop", wanted | secret | others)
@@ -139,7 +139,7 @@ def test_the_image_gets_neither_ignored_files_nor_credentials(tmp_path, reposito
     for name, target in {"out": "../outside", "up": "..", "settings": ".env", "alias": "shop", "loop": "loop"}.items():
         (folder / name).symlink_to(target)
     warnings = []
-    assert code.select_project_files(folder, warnings.append).keys() == {*wanted, "alias/a.py", "alias/keep.log"}
+    assert project_files.select_project_files(folder, warnings.append).keys() == {*wanted, "alias/a.py", "alias/keep.log"}
     assert {line.split()[0] for line in warnings} == {*secret, "out", "up", "settings", "loop"}
 
 
@@ -147,14 +147,14 @@ def test_the_image_gets_no_login_of_a_package_index(tmp_path):
     private = dict.fromkeys(("pyproject.toml", "pip.conf", "requirements/dev.txt"), "https://ann:hunter2@example.com/simple")
     public = {"requirements.txt": "a @ git+https://example.com/a@v1\n--index-url https://${LOGIN}@example.com"}
     warnings = []
-    assert code.select_project_files(write(tmp_path, private | public), warnings.append).keys() == public.keys()
+    assert project_files.select_project_files(write(tmp_path, private | public), warnings.append).keys() == public.keys()
     assert len(warnings) == len(private)
 
 
 def test_too_much_code_is_refused_with_its_largest_files(tmp_path):
-    os.truncate(write(tmp_path, {"pyproject.toml": TABLE, "dump": ""}) / "dump", code.LIMIT)
+    os.truncate(write(tmp_path, {"pyproject.toml": TABLE, "dump": ""}) / "dump", project_files.LIMIT)
     with pytest.raises(SlothError) as raised:
-        code.select_project_files(tmp_path, print)
+        project_files.select_project_files(tmp_path, print)
     assert (raised.value.code, raised.value.detail.splitlines()[0]) == ("micro/code-too-large", "dump: 200 MiB")
 
 
@@ -204,10 +204,13 @@ def test_a_database_stays_out_of_the_image_whatever_its_name_unless_it_is_asked_
     warnings = []
     with closing(sqlite3.connect(tmp_path / "store")) as database:
         database.executescript("pragma journal_mode = wal; create table users (name)")
-        assert code.select_project_files(tmp_path, warnings.append, ["cities.db"]).keys() == {"pyproject.toml", "cities.db"}
+        assert project_files.select_project_files(tmp_path, warnings.append, ["cities.db"]).keys() == {
+            "pyproject.toml",
+            "cities.db",
+        }
     assert {line.split()[0] for line in warnings} == {"empty.db", "data", "store", "store-wal", "store-shm"}
     with pytest.raises(SlothError, match="not among"):
-        code.select_project_files(tmp_path, warnings.append, ["../cities.db"])
+        project_files.select_project_files(tmp_path, warnings.append, ["../cities.db"])
 
 
 def test_an_env_file_is_read_as_windows_saves_it(tmp_path):

@@ -3,12 +3,12 @@
 import pytest
 from packaging.specifiers import SpecifierSet
 
-from sloth.artifacts.image import OWN_PYTHON, Image
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.layered_image import OWN_PYTHON, Image
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.store import Store
 from sloth.errors import SlothError
 from sloth.operations.micro.dependencies.interpreter import find_project_python, is_python_allowed
-from sloth.operations.micro.images.bases import BaseImages
+from sloth.operations.micro.images.base_images import BaseImages
 from sloth.operations.micro.images.build import WantedImages, build_images
 from sloth.operations.micro.project import load_project
 from tests.micro.unit.test_project import TABLE, write

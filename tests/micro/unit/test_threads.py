@@ -14,7 +14,20 @@ import pytest
 from msgspec import Struct
 
 from sloth.errors import ConfigError
-from sloth.micro import Fault, Service, blocking, current, get, on, provided, publish, run_async, stalls, stream, threads
+from sloth.micro import (
+    Fault,
+    Service,
+    blocked_loop,
+    blocking_handlers,
+    current,
+    get,
+    on,
+    provided,
+    publish,
+    run_async,
+    stream,
+    threads,
+)
 from sloth.micro.app import App
 from sloth.micro.events import wait_for_events
 from sloth.micro.outbox import Outbox
@@ -168,7 +181,7 @@ async def test_a_cancelled_request_ends_its_providers_after_its_thread(path, pau
         await asyncio.sleep(0.02)
         assert till.steps[-1] == pause_at
         till.resume.set()
-        await blocking.find_threads(till).stop()
+        await blocking_handlers.find_threads(till).stop()
         await wait_for_events()
     assert (till.steps[till.steps.index(pause_at) + 1 :], till.heard) == ([*rest, "stop"], heard)
 
@@ -180,7 +193,7 @@ async def test_a_full_handler_refuses_and_leaves_the_others_alone(monkeypatch):
     async with serving(till):
         while len(till.steps) < 3:
             assert (await ask(app, "GET", "/slow", x_sloth_timeout_ms="20")).status == 504
-        monkeypatch.setattr(blocking, "QUEUE_SECONDS", 0.01)
+        monkeypatch.setattr(blocking_handlers, "QUEUE_SECONDS", 0.01)
         assert (await ask(app, "GET", "/slow")).json["code"] == "busy"
         assert (await ask(app, "GET", "/mixed")).status == 204
         till.resume.set()
@@ -188,7 +201,7 @@ async def test_a_full_handler_refuses_and_leaves_the_others_alone(monkeypatch):
 
 
 def test_a_thread_that_hangs_is_named_and_does_not_hold_up_the_end(monkeypatch, caplog):
-    monkeypatch.setattr(blocking, "STOP_SECONDS", 0.01)
+    monkeypatch.setattr(blocking_handlers, "STOP_SECONDS", 0.01)
     till = Till("handle")
 
     async def serve():
@@ -275,8 +288,8 @@ async def test_a_blocked_loop_is_logged_once_with_its_place(monkeypatch, caplog)
             if was_logged:
                 return
 
-    monkeypatch.setattr(stalls, "BLOCKED_SECONDS", 0.02)
-    stalls.watch_for_blocked_loop()
+    monkeypatch.setattr(blocked_loop, "BLOCKED_SECONDS", 0.02)
+    blocked_loop.watch_for_blocked_loop()
     await asyncio.sleep(0)
     query()
     assert caplog.text.count(f"test_threads.py:{query.__code__.co_firstlineno + 3} in ") == 1

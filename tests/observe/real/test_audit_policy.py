@@ -6,7 +6,7 @@ import json
 import pytest
 
 from sloth.kube import ApiError, Client
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 from tests.e2e.cluster import eventually
 from tests.kube.real import RealKube
 from tests.mirrored import find_newest

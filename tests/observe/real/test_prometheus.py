@@ -11,7 +11,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from sloth.backup.scripts import RUN
 from sloth.backup.timer import UNITS
-from sloth.certificates.file import CertificateFile
+from sloth.certificates.certificate_file import CertificateFile
 from sloth.health.metrics import HELP
 from sloth.health.node_metrics import render_metrics_script
 from sloth.operations.health.metrics_server import ClusterMetrics, serve_http

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.cluster.claims.new_claim import CreateClaim
+from sloth.cluster.volume_restore.new_claim import CreateClaim
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.model.phase import Api

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.assistant.diagnosis.released import explain_released_volume
+from sloth.assistant.diagnosis.released_volumes import explain_released_volume
 from sloth.kube import Client
 from tests.search.objects.cluster import make, wait_until
 

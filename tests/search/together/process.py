@@ -22,8 +22,8 @@ import pytest
 import typer.main
 
 from sloth import registry
-from sloth.applications import journal
-from sloth.catalogue.choice import SelectedAddon
+from sloth.addon_manager.selection import SelectedAddon
+from sloth.applications import deploy_journal
 from sloth.cli.main import app
 from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
@@ -34,9 +34,9 @@ from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.operations.autoscaler import worker
 from sloth.operations.autoscaler.server import serve_grpc
-from sloth.operations.autoscaler.stores import NodeStore
-from sloth.runtime import api_transport, prompts
-from sloth.runtime.maintenance.workplace import enter_node_workspace
+from sloth.operations.autoscaler.state_stores import NodeStore
+from sloth.runtime import api_transport, terminal_user
+from sloth.runtime.maintenance.node_workspace import enter_node_workspace
 from tests import conftest  # noqa: F401  keeps requests for prices, versions and DNS records off the network
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.world import Transport
@@ -159,22 +159,22 @@ def _install(line):
 
     for target, value in {
         "sloth.registry.distribution": lambda _name: distribution,
-        "sloth.catalogue.choice.catalogue": list,  # the default addons have images
-        "sloth.catalogue.choice._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
-        "sloth.catalogue.choice.SelectedAddon.needs": lambda addon, needs=SelectedAddon.needs: (
+        "sloth.addon_manager.selection.catalogue": list,  # the default addons have images
+        "sloth.addon_manager.selection._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
+        "sloth.addon_manager.selection.SelectedAddon.needs": lambda addon, needs=SelectedAddon.needs: (
             [] if addon.spec.use else needs(addon)
         ),
         "sloth.config.default_addons.is_autoscaler_served_on_nodes": lambda _: False,
         "sloth.clouds.public_address.ask": lambda *_: "203.0.113.9/32",
-        "sloth.cluster.bill.query_prices": lambda *_: PriceList(),
-        "sloth.cluster.claims.databases._accepts_connections": lambda *_: True,
+        "sloth.cluster.cost_estimate.query_prices": lambda *_: PriceList(),
+        "sloth.cluster.volume_restore.databases._accepts_connections": lambda *_: True,
         "sloth.operations.autoscaler.worker.ensure_pulumi_installed": lambda _: None,
         "sloth.operations.autoscaler.worker.query_catalogue": lambda *_: _OFFER,
         "sloth.runtime.api_access._choose_route": lambda *_, **__: None,
         "sloth.runtime.context.make_installer": lambda _: None,
         "sloth.runtime.context.ensure_cloud_requirements": lambda _: None,
         "sloth.runtime.machines.cloud_machines": lambda *_, **__: machines,
-        "sloth.runtime.sync.lending.INTERVAL": 0.2,
+        "sloth.runtime.state_sync.lock_lending.INTERVAL": 0.2,
         "sloth.ssh.download.Connector": make_connector(lambda node: line.call("open_download", node)),
         "sloth.ssh.session.SshTransport": lambda: Transport(line),
         "os.fsync": lambda _descriptor: None,
@@ -183,12 +183,14 @@ def _install(line):
     }.items():
         patch.setattr(target, value)
     patch.setattr(Stop, "wait", lambda stop, seconds: stop.requested or sleep(seconds))
-    patch.setattr(journal, "_RENEWALS", 60)  # a waiting process's clock runs faster
+    patch.setattr(deploy_journal, "_RENEWALS", 60)  # a waiting process's clock runs faster
     patch.setattr(api_transport.KubeTransport, "open", open_directly)
     patch.setattr(HttpTransport, "answer", announce_write)
     patch.setattr(Client, "__init__", connect_on_loopback)
     patch.setattr(Client, "logs", lambda *_, **__: iter(()))
-    patch.setattr("sloth.health.applications.parts.WorkloadObserver._find_failure", lambda *_: None)  # no kubelet serves logs
+    patch.setattr(
+        "sloth.health.applications.workload_faults.WorkloadObserver._find_failure", lambda *_: None
+    )  # no kubelet serves logs
     assert registry.distribution("kubeadm") is distribution
 
 
@@ -231,8 +233,8 @@ def type_at_terminal(line, words, answer):
 
     _keyboard, terminal = os.openpty()
     with open(terminal) as sys.stdin, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(prompts, "read_answer", read_answer)
-        patch.setattr(prompts.TerminalUser, "is_terminal_only", True)  # although the test collects the output in files
+        patch.setattr(terminal_user, "read_answer", read_answer)
+        patch.setattr(terminal_user.TerminalUser, "is_terminal_only", True)  # although the test collects the output in files
         type_command(line, words)
 
 

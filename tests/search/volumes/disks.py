@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 
 from sloth.backup.scripts import RESTORE, RUN, SPOOL
 from sloth.model.step import Result
-from sloth.phases.claims.marks import MARKS
+from sloth.phases.volumes.migration.directory_marks import MARKS
 from sloth.ssh import download
 from tests.backup_job import BackupJob
 from tests.unit.backup.material import Site

@@ -16,11 +16,11 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth import registry
-from sloth.backup.record import get_current_keys, with_keys
+from sloth.backup.state_entries import get_current_keys, with_keys
 from sloth.cli.main import app
 from sloth.errors import ConnectError, Interrupted
 from sloth.kube import Client
-from sloth.phases.claims.marks import MARKS
+from sloth.phases.volumes.migration.directory_marks import MARKS
 from sloth.runtime import api_transport
 from sloth.ssh import download
 from sloth.testing.kube import FakeKube

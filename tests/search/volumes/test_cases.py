@@ -5,21 +5,21 @@ import shutil
 
 import pytest
 
-from sloth.backup.places import DirectoryLocation
-from sloth.cluster.claims.mounting import Mounter
-from sloth.model.copies import COPY_OF
+from sloth.backup.storage import DirectoryLocation
+from sloth.cluster.volume_restore.mounting import Mounter
+from sloth.model.replicated_volumes import COPY_OF
 from sloth.runtime.spec import data_root
 from tests.search.volumes.machine import hint_in, kill_at
 from tests.search.volumes.shop import Shop
 
 COVERS = (
-    "sloth/cluster/claims",
+    "sloth/cluster/volume_restore",
     "sloth/cluster/keep_volumes.py",
     "sloth/operations/volumes",
-    "sloth/phases/kept_volumes.py",
+    "sloth/phases/volumes/kept_volumes.py",
     "sloth/operations/backup/restore_volumes.py",
     "sloth/backup/unpack.py",
-    "sloth/backup/state.py",
+    "sloth/backup/integrity.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")

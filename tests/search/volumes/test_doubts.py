@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import get_unfinished_restore
-from sloth.cluster.claims.new_claim import derive_volume_name
+from sloth.backup.state_entries import get_unfinished_restore
+from sloth.cluster.volume_restore.new_claim import derive_volume_name
 from sloth.errors import Interrupted, StateError
 from sloth.kube import Client
 from tests.search.volumes import test_cases
@@ -16,12 +16,12 @@ from tests.search.volumes.machine import hint_in, kill_at
 from tests.search.volumes.test_cases import refused
 
 COVERS = (
-    "sloth/cluster/claims",
-    "sloth/operations/backup/live_folders.py",
-    "sloth/operations/backup/folder_search.py",
+    "sloth/cluster/volume_restore",
+    "sloth/operations/backup/moved_pvcs.py",
+    "sloth/operations/backup/pvc_directory_search.py",
     "sloth/operations/backup/restore_volumes.py",
     "sloth/operations/volumes",
-    "sloth/backup/claim_notes.py",
+    "sloth/backup/lost_volumes.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")
@@ -40,7 +40,7 @@ def test_backups_that_cannot_be_read_lead_to_no_empty_volume(shop, monkeypatch):
 
     shop.run(BACK_UP)
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.backup.places.DirectoryLocation.sizes", time_out)
+        patch.setattr("sloth.backup.storage.DirectoryLocation.sizes", time_out)
         shop.break_kubelet("work-2")
         output = shop.run(REMOVE).output
         assert "volumes reset" not in output

@@ -7,20 +7,20 @@ import pytest
 
 from sloth.errors import ConnectError, Interrupted
 from sloth.kube import Client
-from sloth.phases.claims import hand_over
+from sloth.phases.volumes.migration import migrate
 from tests.search.volumes import test_cases
 from tests.search.volumes.machine import kill_at
 from tests.search.volumes.test_cases import refused
 
 COVERS = (
-    "sloth/phases/claims/hand_over.py",
-    "sloth/phases/claims/receivers.py",
-    "sloth/phases/claims",
-    "sloth/phases/volume_exchange.py",
-    "sloth/phases/volume_guard.py",
-    "sloth/phases/remove_nodes.py",
+    "sloth/phases/volumes/migration/migrate.py",
+    "sloth/phases/volumes/migration/move_plan.py",
+    "sloth/phases/volumes/migration",
+    "sloth/phases/volumes/exchange.py",
+    "sloth/phases/volumes/guard.py",
+    "sloth/phases/nodes/remove.py",
     "sloth/backup/node_transfer.py",
-    "sloth/backup/move_notes.py",
+    "sloth/backup/moved_volumes.py",
     "sloth/cluster/volume_loss.py",
     "sloth/backup/serve_volume.sh",
 )
@@ -270,7 +270,7 @@ def test_set_aside_folder_is_no_duplicate_after_a_failed_move(shop):
 
 def test_the_only_server_hands_its_volumes_over_also_after_an_interruption(shop, monkeypatch):
     monkeypatch.setattr(
-        "sloth.phases.quorum.read_etcd_members", count_no_members
+        "sloth.phases.kubernetes.quorum.read_etcd_members", count_no_members
     )  # degraded_cluster/test_server_move.py has an etcd
     for node in ("work-1", "work-2"):
         shop.api.cordon(node)
@@ -286,12 +286,12 @@ def test_the_only_server_hands_its_volumes_over_also_after_an_interruption(shop,
 
 
 def test_pods_with_moving_volumes_are_evicted_last(shop, monkeypatch):
-    def note_drain(nodes, *others, drain=hand_over.drain_nodes):
+    def note_drain(nodes, *others, drain=migrate.drain_nodes):
         kept.append(set(nodes["work-2"].keep))
         return drain(nodes, *others)
 
     kept = []
     shop.storage.pod("db", "orders", "work-2")
-    monkeypatch.setattr(hand_over, "drain_nodes", note_drain)
+    monkeypatch.setattr(migrate, "drain_nodes", note_drain)
     assert shop.run(REMOVE).exit_code == 0
     assert kept == [{"default/db"}, set()]

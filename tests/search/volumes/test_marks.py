@@ -10,7 +10,11 @@ from tests.search.volumes.machine import kill_at
 from tests.search.volumes.test_cases import refused
 from tests.search.volumes.test_doubts import BACK_UP, delete_claim, move_from
 
-COVERS = ("sloth/phases/claims/marks.py", "sloth/operations/backup/folder_search.py", "sloth/operations/backup/live_folders.py")
+COVERS = (
+    "sloth/phases/volumes/migration/directory_marks.py",
+    "sloth/operations/backup/pvc_directory_search.py",
+    "sloth/operations/backup/moved_pvcs.py",
+)
 
 pytestmark = pytest.mark.needs("openssl")
 shop = test_cases.shop

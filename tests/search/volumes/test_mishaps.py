@@ -13,12 +13,12 @@ from tests.search.volumes.machine import kill_at
 from tests.search.volumes.test_cases import REPLACE, refused
 
 COVERS = (
-    "sloth/cluster/claims",
+    "sloth/cluster/volume_restore",
     "sloth/operations/volumes",
-    "sloth/phases/volume_exchange.py",
-    "sloth/phases/volume_views.py",
-    "sloth/model/volume_view.py",
-    "sloth/backup/disk_notes.py",
+    "sloth/phases/volumes/exchange.py",
+    "sloth/phases/volumes/views.py",
+    "sloth/model/volume_status.py",
+    "sloth/backup/node_disk_state.py",
     "sloth/backup/list_folders.sh",
     "sloth/cluster/keep_volumes.py",
 )

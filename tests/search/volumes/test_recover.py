@@ -4,7 +4,7 @@ import pytest
 
 from tests.search.volumes import test_cases
 
-COVERS = ("sloth/operations/recover", "sloth/cluster/aftermath.py")
+COVERS = ("sloth/operations/recover", "sloth/cluster/lost_volumes.py")
 
 pytestmark = pytest.mark.needs("openssl")
 shop = test_cases.shop

@@ -8,7 +8,7 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from tests.search.volumes.machine import Volumes
 
-COVERS = ("sloth/cluster/claims", "sloth/operations/backup/restore_volumes.py", "sloth/backup/pruning.py")
+COVERS = ("sloth/cluster/volume_restore", "sloth/operations/backup/restore_volumes.py", "sloth/backup/pruning.py")
 
 pytestmark = pytest.mark.needs("openssl")
 

@@ -8,8 +8,8 @@ from functools import partial
 
 import pytest
 
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.store import Store
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.http_download import Http
 from tests.internet import Internet, serving
 from tests.unit.artifacts.web import running
 
@@ -112,7 +112,7 @@ def sources(tmp_path):
 @pytest.fixture
 def internet(tmp_path, monkeypatch, no_proxy):
     """Upstream's servers on loopback, without waiting between attempts."""
-    monkeypatch.setattr("sloth.artifacts.ensure.Http", partial(Http, pause=0))
+    monkeypatch.setattr("sloth.artifacts.provisioning.Http", partial(Http, pause=0))
     monkeypatch.setattr("sloth.artifacts.newest_release._answers", {})
     with serving(Internet(), tmp_path / "internet") as served:
         for name, value in served.env.items():

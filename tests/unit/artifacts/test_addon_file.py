@@ -8,12 +8,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts import oci
+from sloth.artifacts import oci_archive
 from sloth.artifacts.addon_file import fetch_file
-from sloth.artifacts.ensure import ensure_artifacts
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.http_download import Http
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.errors import MachinesError, StateError
 from sloth.model.artifact import Need
 from tests.ports import free_port
@@ -97,7 +97,7 @@ def test_chart_comes_from_a_registry(web, fetch):
         for kind, data in blobs.items()
     )
     web.routes = {f"/v2/a/shop/blobs/sha256:{sha256(data)}": data for data in blobs.values()}
-    web.routes["/v2/a/shop/manifests/v1.2.0"] = oci.encode_canonical_json(
+    web.routes["/v2/a/shop/manifests/v1.2.0"] = oci_archive.encode_canonical_json(
         {"schemaVersion": 2, "config": config, "layers": layers}
     )
     url, plain = f"{web.url.replace('http', 'oci')}/a/shop:{{version}}", Http(schemes=frozenset({"http"}))

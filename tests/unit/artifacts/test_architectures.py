@@ -7,15 +7,15 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.artifacts import oci
-from sloth.artifacts.ensure import ensure_artifacts, ensure_for_architectures, keep_pinned_version
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts import oci_archive
+from sloth.artifacts.http_download import Http
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.provisioning import ensure_artifacts, ensure_for_architectures, keep_pinned_version
 from sloth.artifacts.registry_pull import pull_image_archive
 from sloth.artifacts.upstream import Upstream
 from sloth.errors import ConfigError, MachinesError
-from sloth.pulumi import plugins, tool
+from sloth.pulumi import cli_binary, plugins
 from sloth.runtime.architectures import refuse_mixed_image_tags
 from tests.unit.artifacts.test_ensure import IMAGE, NEEDS, TOOL
 
@@ -67,8 +67,8 @@ def test_images_with_different_tags_are_refused():
 
 def test_a_tag_with_only_another_platform_is_refused(web, tmp_path):
     data = b'{"architecture": "amd64"}'
-    digest = f"sha256:{oci.bytes_blob(oci.CONFIG, data).sha256}"
-    config = {"mediaType": oci.CONFIG, "digest": digest, "size": len(data)}
+    digest = f"sha256:{oci_archive.bytes_blob(oci_archive.CONFIG, data).sha256}"
+    config = {"mediaType": oci_archive.CONFIG, "digest": digest, "size": len(data)}
     web.routes = {"/v2/a/manifests/1": json.dumps({"config": config, "layers": []}).encode(), f"/v2/a/blobs/{digest}": data}
     ref, http = f"{web.url.removeprefix('http://')}/a:1", Http(schemes=frozenset({"http"}))
     pull_image_archive(ref, tmp_path / "a.tar", http=http, arch="amd64")
@@ -78,7 +78,7 @@ def test_a_tag_with_only_another_platform_is_refused(web, tmp_path):
 
 def test_the_engine_on_a_mac_is_for_a_mac(monkeypatch, go, where):
     monkeypatch.setattr(os, "uname", lambda: os.uname_result(("Darwin", "mac", "24.0.0", "", "arm64")))
-    for need in (tool.build_cli_need(), plugins.build_plugin_need(registry.provider("hcloud").sdk)):
+    for need in (cli_binary.build_cli_need(), plugins.build_plugin_need(registry.provider("hcloud").sdk)):
         variant = Variant(need=need, origin="upstream", arch="arm64")
         assert variant.fill(need.url).endswith("-darwin-arm64.tar.gz") and "/darwin-arm64/" in variant.file
     for system in ("linux", "darwin"):

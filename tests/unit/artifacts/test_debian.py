@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-from sloth.artifacts.build_from_source import debian
+from sloth.artifacts.build_from_source import debian_layer
 from sloth.errors import MachinesError
 
 needs_dpkg = pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="no dpkg-deb on this machine")
@@ -31,8 +31,8 @@ def package(folder, name, files, links=()):
 
 
 def build(tmp_path, monkeypatch, *packages, name="layer.tar"):
-    monkeypatch.setattr(debian, "_download", lambda folder, wanted, arch: list(packages))
-    debian.write_layer(tmp_path / name, ["x"])
+    monkeypatch.setattr(debian_layer, "_download", lambda folder, wanted, arch: list(packages))
+    debian_layer.write_layer(tmp_path / name, ["x"])
     with tarfile.open(tmp_path / name) as tar:
         return {member.name: (member, tar.extractfile(member).read() if member.isfile() else b"") for member in tar}
 
@@ -91,7 +91,7 @@ def test_hard_links_move_with_what_they_point_at(tmp_path):
         link = tarfile.TarInfo("./bin/b")
         link.type, link.linkname = tarfile.LNKTYPE, "./bin/a"
         tar.addfile(link)
-    debian._merge_archives(tmp_path / "out.tar", [source])
+    debian_layer._merge_archives(tmp_path / "out.tar", [source])
     with tarfile.open(tmp_path / "out.tar") as tar:
         assert tar.getmember("usr/bin/b").linkname == "usr/bin/a"
         assert tar.extractfile("usr/bin/b").read() == b"a"
@@ -116,7 +116,7 @@ for word; do case $word in Dir::Cache=*) cache=${{word#*=}};; Dir::State::status
 case "$*" in *--download-only*) echo deb >$cache/archives/b_1.deb; echo deb >$cache/archives/a_1.deb;; esac""",
     )
     monkeypatch.setenv("PATH", f"{bin_folder}:/usr/bin:/bin")
-    archives = debian._download(tmp_path, ["nftables", "iptables"], "amd64")
+    archives = debian_layer._download(tmp_path, ["nftables", "iptables"], "amd64")
     assert [path.name for path in archives] == ["a_1.deb", "b_1.deb"]
     update, install = calls.read_text().splitlines()
     assert update.endswith(" update")
@@ -127,7 +127,7 @@ case "$*" in *--download-only*) echo deb >$cache/archives/b_1.deb; echo deb >$ca
 def test_a_machine_without_apt(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(MachinesError) as caught:
-        debian.write_layer(tmp_path / "layer.tar", ["nftables"])
+        debian_layer.write_layer(tmp_path / "layer.tar", ["nftables"])
     assert caught.value.code == "artifacts/apt-missing"
     assert "apt-get" in caught.value.summary
 
@@ -136,13 +136,13 @@ def test_apt_that_fails_or_hangs(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     tool(tmp_path, "apt-get", "echo 'E: Unable to locate package' >&2; exit 100")
     with pytest.raises(MachinesError) as caught:
-        debian.write_layer(tmp_path / "layer.tar", ["nftables"])
+        debian_layer.write_layer(tmp_path / "layer.tar", ["nftables"])
     assert caught.value.code == "artifacts/packages-failed"
     assert "exit code 100" in caught.value.summary
     assert "Unable to locate" in caught.value.detail
     tool(tmp_path, "apt-get", "exec sleep 30")
-    monkeypatch.setattr(debian, "_TIMEOUT", 0.2)
+    monkeypatch.setattr(debian_layer, "_TIMEOUT", 0.2)
     with pytest.raises(MachinesError) as caught:
-        debian.write_layer(tmp_path / "layer.tar", ["nftables"])
+        debian_layer.write_layer(tmp_path / "layer.tar", ["nftables"])
     assert caught.value.code == "artifacts/packages-failed"
     assert not (tmp_path / "layer.tar").exists()

@@ -8,13 +8,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.contracts.delivery import FOLDER, deliver, delivery_error
+from sloth.contracts.artifact_delivery import FOLDER, deliver, delivery_error
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.step import Do, Upload
 from sloth.operations.mirror.serve import serve
 
 COVERS = (
-    "sloth/contracts/delivery.py",
+    "sloth/contracts/artifact_delivery.py",
     "sloth/runtime/artifacts.py",
     "sloth/model/artifact.py",
     "sloth/operations/mirror/serve.py",

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.lock import lock_digest
+from sloth.artifacts.lock_file import lock_digest
 from sloth.config.load import load
 from sloth.errors import ConfigError, MachinesError, SlothError, StateError, UsageError
 from sloth.pulumi.install import install_pulumi_cli

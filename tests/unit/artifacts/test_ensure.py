@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts import ensure as module
-from sloth.artifacts.ensure import ensure_artifacts
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.from_mirror import ExternalMirror
-from sloth.artifacts.lock import Lock
+from sloth.artifacts import provisioning as module
+from sloth.artifacts.external_mirror import ExternalMirror
+from sloth.artifacts.http_download import Http
+from sloth.artifacts.lock_file import Lock
 from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.pinned import find_pinned_artifacts
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.errors import ConfigError, MachinesError, StateError
 from sloth.model.artifact import Need
 from sloth.operations.mirror.serve import serve

@@ -2,7 +2,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts.fetch import Http, Refused
+from sloth.artifacts.http_download import Http, Refused
 from sloth.errors import MachinesError
 from tests.unit.artifacts.web import redirect, reply, running
 

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.artifacts.entries import Entry, dump_index, parse_index, to_index_entry
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.lock import Lock, find_pinned_origin, lock_digest, read_lock, share_pin
+from sloth.artifacts.index_format import Entry, dump_index, parse_index, to_index_entry
+from sloth.artifacts.lock_file import Lock, find_pinned_origin, lock_digest, read_lock, share_pin
+from sloth.artifacts.mirror_layout import Variant
 from sloth.errors import StateError
 from sloth.model.artifact import Need
 

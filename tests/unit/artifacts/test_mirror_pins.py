@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.ensure import ensure_artifacts, find_local_artifacts
 from sloth.artifacts.pinned import find_pinned_artifacts
+from sloth.artifacts.provisioning import ensure_artifacts, find_local_artifacts
 from sloth.errors import MachinesError, StateError
 from sloth.operations.mirror.serve import serve
 from sloth.runtime import artifacts
 from tests.unit.artifacts.test_ensure import NEEDS
 from tests.unit.artifacts.test_node_download import Cluster
 
-COVERS = ("sloth/artifacts/from_mirror.py", "sloth/artifacts/ensure.py", "sloth/runtime/artifacts.py")
+COVERS = ("sloth/artifacts/external_mirror.py", "sloth/artifacts/provisioning.py", "sloth/runtime/artifacts.py")
 
 
 class Site(Cluster):

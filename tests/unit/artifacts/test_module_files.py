@@ -5,11 +5,11 @@ import json
 import pytest
 
 from sloth import registry
-from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.ensure import ensure_artifacts
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.store import Store
-from sloth.catalogue.folder import load_addon
+from sloth.addon_manager.definition import load_addon
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.build_from_source.go_builder import GoBuilder
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.model.artifact import Need
 from sloth.versions.data import version_data
 from tests.runner.suites import ROOT

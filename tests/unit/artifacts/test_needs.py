@@ -7,7 +7,7 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts.build_from_source.module_file import list_module_files
-from sloth.artifacts.layout import Variant
+from sloth.artifacts.mirror_layout import Variant
 from sloth.artifacts.registry_pull import parse_image_reference
 from sloth.versions.data import version_data
 

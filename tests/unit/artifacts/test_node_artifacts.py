@@ -5,21 +5,21 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.choice import chosen, list_untainted_images
-from sloth.contracts.delivery import deliver
+from sloth.addon_manager.selection import chosen, list_untainted_images
+from sloth.contracts.artifact_delivery import deliver
 from sloth.errors import StepError
-from sloth.k3s_family.state import compute_start_timeout
+from sloth.k3s_family.node_state import compute_start_timeout
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.model.step import Result, Upload
-from sloth.phases.disk_space import build_disk_space_query, estimate_missing_artifact_size, require_disk_space
+from sloth.phases.completion_marker import digest_steps
+from sloth.phases.hosts.disk_space import build_disk_space_query, estimate_missing_artifact_size, require_disk_space
 from sloth.phases.prepare import build_prepare_scripts, mark_prepared
-from sloth.phases.stamp import digest_steps
 from tests.unit.distributions.kubeadm import clusters as kubeadm
 from tests.unit.k3s_family import clusters as k3s_family
 
-COVERS = ("sloth/phases/disk_space.py",)
+COVERS = ("sloth/phases/hosts/disk_space.py",)
 
 MIB = 2**20
 PLUGINS = pytest.mark.parametrize("plugin", [kubeadm.KUBEADM, *k3s_family.BOTH], ids=lambda plugin: plugin.name)

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.oci import read_archive_digest
+from sloth.artifacts.http_download import Http
+from sloth.artifacts.oci_archive import read_archive_digest
 from sloth.config.load import load
-from sloth.contracts.delivery import FOLDER, deliver
+from sloth.contracts.artifact_delivery import FOLDER, deliver
 from sloth.engine import shell
-from sloth.engine.drive import run_script
-from sloth.engine.journal import NullOperationLog
+from sloth.engine.operation_log import NullOperationLog
+from sloth.engine.script_runner import run_script
 from sloth.errors import MachinesError, StateError, StepError
 from sloth.model.node import Login
 from sloth.model.step import Result, Upload, script_from_steps
@@ -110,7 +110,7 @@ class Cluster:
 def cluster(tmp_path, internet, monkeypatch):
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.setenv("REGISTRY_PASSWORD", PASSWORD)
-    monkeypatch.setattr("sloth.artifacts.fetch.Http", partial(Http, pause=0))
+    monkeypatch.setattr("sloth.artifacts.http_download.Http", partial(Http, pause=0))
     return Cluster(tmp_path, internet)
 
 

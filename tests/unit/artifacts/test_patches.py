@@ -5,23 +5,23 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.addon_manager.definition import catalogue, load_addon
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.artifacts import newest_release
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import catalogue, load_addon
-from sloth.catalogue.notices import list_addon_warnings
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.versions import RUNTIMES, format_minor_version
 from sloth.runtime.artifacts import prepare_delivery
 from sloth.runtime.components import choose_components
-from sloth.runtime.kept_version import untested_warnings
+from sloth.runtime.kubernetes_version import untested_warnings
+from sloth.runtime.latest_versions import explain_unknown_patches
 from sloth.runtime.runtime_patches import find_runtime_patches, with_runtime_patches
-from sloth.runtime.versions import explain_unknown_patches
 from tests.unit.artifacts.test_version_choice import running, site  # noqa: F401  a fixture
 from tests.version_data import NEWEST, OWN
 
-COVERS = ("sloth/runtime/runtime_patches.py", "sloth/runtime/components.py", "sloth/runtime/versions.py")
+COVERS = ("sloth/runtime/runtime_patches.py", "sloth/runtime/components.py", "sloth/runtime/latest_versions.py")
 
 LISTED = OWN.releases["kubeadm"][NEWEST]
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.fetch import Http, Refused
+from sloth.artifacts.http_download import Http, Refused
 from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.registry_pull import pull_image_archive
 from sloth.model.secret import Reference, Secret, mask

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts import oci
-from sloth.artifacts.bar import BuildProgress
-from sloth.artifacts.build_from_source import debian, source
-from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.full import explain_full_disk
-from sloth.artifacts.store import Store
+from sloth.artifacts import oci_archive
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.build_from_source import debian_layer, go_builder
+from sloth.artifacts.build_from_source.go_builder import GoBuilder
+from sloth.artifacts.build_progress import BuildProgress
+from sloth.artifacts.disk_full import explain_full_disk
 from sloth.errors import MachinesError
 from sloth.model.artifact import Need
 from tests.tools import require
@@ -113,7 +113,9 @@ def test_an_image_carries_the_version_it_was_built_from(builder, go):
 
 
 def test_an_image_can_consist_of_packages_alone(builder, monkeypatch):
-    monkeypatch.setattr(debian, "write_layer", lambda target, packages, *, arch: oci.write_layer(target, {"sh": Path(__file__)}))
+    monkeypatch.setattr(
+        debian_layer, "write_layer", lambda target, packages, *, arch: oci_archive.write_layer(target, {"sh": Path(__file__)})
+    )
     need = Need(name="busybox", version="1.37.0", kind="image", ref="x.org/busybox:{version}", packages=("busybox-static",))
     [(artifact, blob)] = builder.build([need])
     assert artifact.ref == "x.org/busybox:1.37.0"
@@ -127,9 +129,9 @@ def test_an_image_over_packages_of_debian_is_made_of_them_once(builder, go, even
 
     def write_layer(target, packages, *, arch):
         made.append((list(packages), arch))
-        oci.write_layer(target, {"usr/sbin/nft": Path(__file__)})
+        oci_archive.write_layer(target, {"usr/sbin/nft": Path(__file__)})
 
-    monkeypatch.setattr(debian, "write_layer", write_layer)
+    monkeypatch.setattr(debian_layer, "write_layer", write_layer)
     need = replace(SERVER, packages=("nftables",))
     ((_, blob),) = builder.build([need])
     assert builder.build([need])[0][1] == blob
@@ -195,7 +197,7 @@ def test_a_full_disk_is_called_so_whoever_meets_it(builder, go, monkeypatch, tmp
     apt.write_text('#!/bin/sh\necho "E: You don\'t have enough free space in /x/archives/." >&2; exit 100\n')
     apt.chmod(0o755)
     with pytest.raises(MachinesError) as caught:
-        debian.write_layer(tmp_path / "layer", ["nftables"])
+        debian_layer.write_layer(tmp_path / "layer", ["nftables"])
     assert caught.value.code == "artifacts/disk-full"
     with pytest.raises(MachinesError) as caught, explain_full_disk(), open("/dev/full", "w") as stream:
         stream.write("x")
@@ -221,7 +223,7 @@ def test_a_killed_build_is_restarted_and_leaves_no_half_file(sources, go, tmp_pa
     go.set(sleep=60)
     code = (
         "import sys; from pathlib import Path; sys.path.insert(0, sys.argv[1])\n"
-        "from sloth.artifacts.build_from_source.source import GoBuilder; from sloth.artifacts.store import Store\n"
+        "from sloth.artifacts.build_from_source.go_builder import GoBuilder; from sloth.artifacts.blob_store import Store\n"
         "from tests.unit.artifacts.test_source import A\n"
         "GoBuilder(Store(Path(sys.argv[2])), Path(sys.argv[3]), lambda event: None).build([A])"
     )
@@ -239,7 +241,7 @@ def test_a_killed_build_is_restarted_and_leaves_no_half_file(sources, go, tmp_pa
 
 
 def test_an_interrupted_build_ends_go(store, sources, go, monkeypatch):
-    monkeypatch.setattr("sloth.artifacts.bar._REPORT_INTERVAL", 0)
+    monkeypatch.setattr("sloth.artifacts.build_progress._REPORT_INTERVAL", 0)
     go.set(sleep=60)
 
     def interrupt(event):
@@ -264,7 +266,7 @@ def test_one_bar_shows_all_builds_and_ends_full(builder, go, events):
 @pytest.mark.parametrize("absent", [True, False])
 def test_the_first_word_is_how_long_it_takes_and_why(builder, go, events, sources, absent, monkeypatch):
     """Whether modules are here (what is in Go's cache is known then) or not (then by what was measured)."""
-    monkeypatch.setattr("sloth.artifacts.bar.count_cpu_cores", lambda: 2)
+    monkeypatch.setattr("sloth.artifacts.build_progress.count_cpu_cores", lambda: 2)
     (sources / "costs.json").write_text('{"one": 960}')
     go.set(absent=absent)
     builder.build([A], "it is cold outside: ")
@@ -294,7 +296,7 @@ def test_a_second_run_waits_for_the_first_says_so_and_builds_nothing(store, sour
             waiting = pool.submit(other.build, [A])
             while not events:
                 time.sleep(0.01)
-            key = source._hash_cache_key(other.recipe(source._as_binary_need(A)), "go1.26.8")
+            key = go_builder._hash_cache_key(other.recipe(go_builder._as_binary_need(A)), "go1.26.8")
             store.remember(key, store.put([b"built by the first"]))
         ((_, blob),) = waiting.result()
     assert "waiting" in events[0].title
@@ -320,7 +322,7 @@ def at(bar, passed, monkeypatch):
 
 def test_estimates_come_from_what_was_measured_then_from_the_pace(monkeypatch):
     said = []
-    monkeypatch.setattr("sloth.artifacts.bar.count_cpu_cores", lambda: 2)
+    monkeypatch.setattr("sloth.artifacts.build_progress.count_cpu_cores", lambda: 2)
     monkeypatch.setattr(time, "monotonic", lambda: 1000.0)
     bar = BuildProgress(said.append, 960, 1.0)
     bar.report("x")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.store import Store
+from sloth.artifacts.blob_store import Store
 from sloth.errors import MachinesError
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -95,7 +95,7 @@ def test_scratch_folders_of_the_living_are_left_alone(store):
 
 def test_what_a_killed_process_left_goes_with_the_next(store, tmp_path):
     code = (
-        "import sys,time; from pathlib import Path; from sloth.artifacts.store import Store\n"
+        "import sys,time; from pathlib import Path; from sloth.artifacts.blob_store import Store\n"
         "def slow():\n"
         "    yield b'half'; sys.stdout.write('ready\\n'); sys.stdout.flush(); time.sleep(60)\n"
         "Store(Path(sys.argv[1])).put(slow())"

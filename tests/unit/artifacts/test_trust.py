@@ -11,13 +11,13 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from sloth.artifacts.fetch import Http, tls_context
+from sloth.artifacts.http_download import Http, tls_context
 from sloth.errors import MachinesError
-from sloth.net import trust
+from sloth.net import tls_trust
 from tests.tools import require
 from tests.unit.artifacts.web import running
 
-COVERS = ("sloth/net/trust.py",)
+COVERS = ("sloth/net/tls_trust.py",)
 
 
 @contextmanager
@@ -53,7 +53,7 @@ def name_in_variables(variable, folder, monkeypatch):
 @pytest.mark.parametrize("keychain", [False, True])
 @pytest.mark.parametrize("place", ["spec", "SSL_CERT_FILE", "SSL_CERT_DIR"])
 def test_an_authority_is_trusted_once_it_is_named(tmp_path, monkeypatch, keychain, place):
-    monkeypatch.setattr(trust, "_HAS_KEYCHAIN", keychain)
+    monkeypatch.setattr(tls_trust, "_HAS_KEYCHAIN", keychain)
     with serving(tmp_path) as web:
         with pytest.raises(MachinesError):
             Http().read(web.url)
@@ -66,16 +66,16 @@ def test_an_authority_is_trusted_once_it_is_named(tmp_path, monkeypatch, keychai
 @pytest.mark.parametrize("variable", ["SSL_CERT_FILE", "SSL_CERT_DIR"])
 def test_macos_is_given_the_authorities_of_the_variables(tmp_path, monkeypatch, variable):
     """truststore's _macos.py passes on only what `get_ca_certs` of its inner context lists."""
-    monkeypatch.setattr(trust, "_HAS_KEYCHAIN", True)
+    monkeypatch.setattr(tls_trust, "_HAS_KEYCHAIN", True)
     with serving(tmp_path):
         name_in_variables(variable, tmp_path, monkeypatch)
     authority = ssl.PEM_cert_to_DER_cert((tmp_path / "authority.pem").read_text())
-    assert authority in trust.create_tls_context()._ctx.get_ca_certs(binary_form=True)
+    assert authority in tls_trust.create_tls_context()._ctx.get_ca_certs(binary_form=True)
 
 
 def test_the_bundle_of_the_system_counts_although_python_has_its_own(tmp_path, monkeypatch):
-    monkeypatch.setattr(trust, "_HAS_KEYCHAIN", False)
-    monkeypatch.setattr(trust, "_SYSTEM_BUNDLES", (str(tmp_path / "absent"), str(tmp_path / "authority.pem")))
+    monkeypatch.setattr(tls_trust, "_HAS_KEYCHAIN", False)
+    monkeypatch.setattr(tls_trust, "_SYSTEM_BUNDLES", (str(tmp_path / "absent"), str(tmp_path / "authority.pem")))
     with serving(tmp_path) as web:
         assert Http().read(web.url) == b"release"
 
@@ -104,7 +104,7 @@ def test_a_private_authority_is_trusted_alone_and_without_the_format_checks_of_p
     monkeypatch.setattr(ssl, "create_default_context", create_strictly)
     with serving(tmp_path) as web:
         path = tmp_path / "authority.pem"
-        context = trust.create_private_tls_context(**{form: str(path) if form == "file" else path.read_text()})
+        context = tls_trust.create_private_tls_context(**{form: str(path) if form == "file" else path.read_text()})
         assert not context.verify_flags & ssl.VERIFY_X509_STRICT
         assert Http(context=context).read(web.url) == b"release"
         assert len(context.get_ca_certs()) == 1

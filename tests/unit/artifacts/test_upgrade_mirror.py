@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.lock_file import read_lock
 from sloth.config.load import load
 from sloth.etcd.versions import get_delivered_etcd_version
 from sloth.model.options import Options

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from sloth.config.load import load
-from sloth.contracts.delivery import deliver
+from sloth.contracts.artifact_delivery import deliver
 from sloth.runtime import artifacts
 from tests.unit.upgrade.etcd_world import NEW
 

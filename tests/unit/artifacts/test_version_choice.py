@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.artifacts import newest_release
-from sloth.cluster.commands import PLAN, UP
+from sloth.cluster.command_requirements import PLAN, UP
 from sloth.config.load import load
 from sloth.errors import ConfigError, SlothError
 from sloth.model.options import Options
@@ -18,21 +18,21 @@ from sloth.operations.mirror.actions import create_mirror
 from sloth.runtime import components
 from sloth.runtime.artifacts import prepare_deliveries, prepare_delivery
 from sloth.runtime.components import choose_components, choose_restore_components, list_distribution_needs
-from sloth.runtime.kept_version import with_current_minor
-from sloth.runtime.run_start import with_offered_minor
-from sloth.runtime.versions import available_versions, choose_restore_version, choose_version
+from sloth.runtime.kubernetes_version import with_current_minor
+from sloth.runtime.latest_versions import available_versions, choose_restore_version, choose_version
+from sloth.runtime.spec_preflight import with_offered_minor
 from sloth.state.record_json import dump_record, parse_record
 from sloth.versions import data
 from tests.version_data import MINOR, NEWEST, NEXT, OWN, with_release
 
 COVERS = (
     "sloth/runtime/components.py",
-    "sloth/runtime/versions.py",
-    "sloth/runtime/kept_version.py",
+    "sloth/runtime/latest_versions.py",
+    "sloth/runtime/kubernetes_version.py",
     "sloth/runtime/mirror_versions.py",
     "sloth/runtime/artifacts.py",
     "sloth/operations/mirror/actions.py",
-    "sloth/runtime/run_start.py",
+    "sloth/runtime/spec_preflight.py",
 )
 
 PATCH = f"v{MINOR}.40"

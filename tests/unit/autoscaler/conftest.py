@@ -8,7 +8,7 @@ from sloth.cluster.up_action import bring_up
 from sloth.engine.stop import Stop
 from sloth.operations.autoscaler import worker
 from sloth.operations.autoscaler.server import serve_grpc
-from sloth.operations.autoscaler.stores import Store
+from sloth.operations.autoscaler.state_stores import Store
 from tests.cli.conftest import envelope, sloth, world  # noqa: F401  fixtures
 from tests.unit.autoscaler.standin import ADDON, StandIn, secret_of
 

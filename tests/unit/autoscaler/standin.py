@@ -9,15 +9,15 @@ from types import SimpleNamespace
 import grpc
 import yaml
 
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
-from sloth.catalogue.folder import load_addon
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.artifacts.mirror_layout import Variant
 from sloth.config.load import load_recorded_spec
 from sloth.model.artifact import Delivery
 from sloth.model.autoscaling import find_autoscaler_spec
 from sloth.model.spec import AddonSpec
-from sloth.operations.autoscaler.messages import METHODS, SERVICE, get_message_class
-from sloth.phases.addons import get_digest_key
+from sloth.operations.autoscaler.grpc_messages import METHODS, SERVICE, get_message_class
+from sloth.phases.addons.apply import get_digest_key
 
 CREATING, DELETING = 2, 3
 # Switched off, so that nodes need no image of cluster-autoscaler.

@@ -7,10 +7,10 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.model.step import Ask, Put, Result
-from sloth.node_setup.custom.notes import ASK_NOTES
+from sloth.node_setup.custom.undo_log import ASK_NOTES
+from sloth.phases.completion_marker import FOLDER as STAMPS
 from sloth.phases.host_setup import SetUpMembers
 from sloth.phases.inspect import Inspect
-from sloth.phases.stamp import FOLDER as STAMPS
 from tests.unit.commands.toy import ToyHost
 
 COVERS = ("sloth/phases/host_setup.py",)

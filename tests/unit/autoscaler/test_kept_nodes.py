@@ -9,17 +9,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications.app import render_cron_job
+from sloth.addon_manager import ingress
 from sloth.applications.migration import JobRunner
-from sloth.catalogue import ingress
-from sloth.cluster.rehearsal import dry_run_up
+from sloth.applications.render import render_cron_job
+from sloth.cluster.dry_run import dry_run_up
 from sloth.kube import Client
 from sloth.model.cloud import Found
 from sloth.model.spec import AddonSpec, AutoscaleSpec
 from sloth.model.volume import Volume
 from sloth.operations.autoscaler import phase_annotate
 from sloth.operations.autoscaler.phase_annotate import KEEP_REASON_ANNOTATION, SCALE_DOWN_DISABLED, annotate_nodes
-from sloth.phases import volume_guard
+from sloth.phases.volumes import guard
 from sloth.runtime.spec import load
 from sloth.testing.kube import FakeKube
 from tests.unit.autoscaler.conftest import Scaled
@@ -31,9 +31,9 @@ from tests.unit.distributions.kubeadm.clusters import cluster
 COVERS = (
     "addons/autoscaler",
     "sloth/applications/migration.py",
-    "sloth/catalogue/ingress.py",
-    "sloth/catalogue/site_address.py",
-    "sloth/cluster/change/address_node.py",
+    "sloth/addon_manager/ingress.py",
+    "sloth/addon_manager/site_address.py",
+    "sloth/cluster/change/dns_node_protection.py",
     "sloth/phases/plan.py",
 )
 
@@ -99,7 +99,7 @@ def test_survey_finds_volumes_and_protections(clouds, reasons, monkeypatch):  # 
         scaled = Scaled(clouds, stack, SPEC)
         scaled.scale({"near": 3})
         single, replicated = (Volume(name="pv", claim="a/b", bound=True, nodes=x) for x in (("near-1",), ("near-2", "near-3")))
-        monkeypatch.setattr(volume_guard, "list_volumes", lambda *_, **__: [single, replicated])
+        monkeypatch.setattr(guard, "list_volumes", lambda *_, **__: [single, replicated])
         clouds.machines.protected = lambda _: [Found(kind="server", id="1", name="s", node="near-2", protection="unlock it")]
         scaled.worker.step()
         assert reasons == {"near-1": "local volume", "near-2": "deletion protection", "near-3": ""}

@@ -10,21 +10,21 @@ import pytest
 import yaml
 
 from sloth.clouds import public_address
-from sloth.clouds.access import with_control_plane_sources
+from sloth.clouds.firewall_access import with_control_plane_sources
 from sloth.config import default_addons
 from sloth.config.load import load_recorded_spec
 from sloth.contracts import secret_ref
 from sloth.errors import ConfigError, StateError
 from sloth.health import autoscaling
+from sloth.health.cluster_view import View
 from sloth.health.report import assess_health
-from sloth.health.view import View
 from sloth.model.cloud import Catalogue, PriceList, Size
 from sloth.model.facts import Facts
-from sloth.model.goal import PendingChange
-from sloth.operations.autoscaler import on_node, worker
-from sloth.operations.autoscaler.stores import NodeStore
-from sloth.operations.maintain.problems import _make_problem_key
-from sloth.runtime.sync.packing import unpack_replica
+from sloth.model.pending_change import PendingChange
+from sloth.operations.autoscaler import node_service, worker
+from sloth.operations.autoscaler.state_stores import NodeStore
+from sloth.operations.maintenance.problems import _make_problem_key
+from sloth.runtime.state_sync.replica_format import unpack_replica
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.standin import list_objects
 from tests.unit.autoscaler.test_clouds import clouds  # noqa: F401  fixture
@@ -34,9 +34,9 @@ from tests.unit.commands.toy_state import folder_of
 COVERS = (
     "sloth/model/autoscaling.py",
     "sloth/health/autoscaling.py",
-    "sloth/cluster/autoscaling.py",
-    "sloth/phases/round_access.py",
-    "sloth/clouds/access.py",
+    "sloth/cluster/autoscaling_notes.py",
+    "sloth/phases/maintenance/firewall.py",
+    "sloth/clouds/firewall_access.py",
 )
 
 SWITCH = "autoscale: {min: 1, max: 3}"
@@ -59,7 +59,7 @@ def cloud(clouds, monkeypatch):  # noqa: F811
     monkeypatch.setattr(default_addons, "is_autoscaler_served_on_nodes", lambda _: False)  # toys run no addon
     monkeypatch.setattr(secret_ref, "_supplied", [])
     monkeypatch.setattr(public_address, "ask", lambda _: "203.0.113.9/32")
-    monkeypatch.setattr("sloth.cluster.bill.query_prices", lambda *_: PriceList())
+    monkeypatch.setattr("sloth.cluster.cost_estimate.query_prices", lambda *_: PriceList())
     return clouds
 
 
@@ -76,7 +76,7 @@ class Server(Scaled):
         return NodeStore(self.world.options, "demo", copies=copies, secrets=folder / "none", folder=folder)
 
     def make_duty(self):
-        return on_node.NodeService(self.worker, self.report)
+        return node_service.NodeService(self.worker, self.report)
 
     def nodes(self):
         return {each.name: f"toy://{each.id}" for each in self.world.machines.survey()}
@@ -144,9 +144,9 @@ def test_only_the_server_that_is_called_works(cloud, servers, monkeypatch):
     first, second, _ = servers
     first.caller.loop({"work": 1})
     second.duty.step()
-    monkeypatch.setattr(on_node, "STANDBY", 0.0)
+    monkeypatch.setattr(node_service, "STANDBY", 0.0)
     first.duty.step()
-    monkeypatch.setattr(on_node, "STANDBY", 120.0)
+    monkeypatch.setattr(node_service, "STANDBY", 120.0)
     assert first.scale() == ["work-1"], "cluster-autoscaler had left, and may have asked another server"
 
 
@@ -242,7 +242,7 @@ def test_empty_pool_is_asked_for_a_sold_out_size_and_tells_of_an_unknown_one(clo
     cloud.monkeypatch = monkeypatch
     assert sloth("up", "--yes").exit_code == 0
     sold_out = Catalogue(locations=frozenset({"fsn1"}), images={}, sizes={"cx23": Size(name="cx23", cpus=2, memory=4096)})
-    monkeypatch.setattr("sloth.operations.autoscaler.template.is_offered", lambda *_: False)
+    monkeypatch.setattr("sloth.operations.autoscaler.node_template.is_offered", lambda *_: False)
     monkeypatch.setattr(
         worker, "query_catalogue", Mock(side_effect=[ConfigError("cloud/denied", "no token", hint="x"), sold_out])
     )

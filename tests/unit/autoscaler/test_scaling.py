@@ -10,7 +10,7 @@ from sloth.certificates.clocks import CLOCK_LIMIT
 from sloth.cluster.change import review, run
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConnectError, MachinesError
-from sloth.model.goal import PendingChange
+from sloth.model.pending_change import PendingChange
 from sloth.phases.inspect import Inspect
 from sloth.runtime.artifacts import read_pinned_images
 from sloth.runtime.recorded_spec import write_recorded_spec
@@ -109,7 +109,7 @@ def test_a_silent_node_is_not_asked_for_its_kubelets_key(scaled, monkeypatch):
         yield from ()
         return cluster
 
-    monkeypatch.setattr("sloth.phases.workers.sign_missing_certificates", sign)
+    monkeypatch.setattr("sloth.phases.kubernetes.workers.sign_missing_certificates", sign)
     scaled.world.refused.add("work-1")
     scaled.scale({"work": 1})
     assert asked == ["cp-1", "work-2"]
@@ -172,7 +172,7 @@ def test_ctrl_c_keeps_the_machine_and_up_finishes_it(scaled):
 
 
 def test_it_works_with_the_pins_of_the_last_up(scaled, tmp_path_factory):
-    from sloth.artifacts.lock import read_lock
+    from sloth.artifacts.lock_file import read_lock
 
     read_lock(scaled.world.directory / "sloth.lock").pin_images("hcloud", {"debian-12": "7"})
     scaled.up()
@@ -181,9 +181,9 @@ def test_it_works_with_the_pins_of_the_last_up(scaled, tmp_path_factory):
 
 
 def test_a_machine_that_the_cloud_forgets_to_list_stays_while_its_node_lives(scaled, monkeypatch):
-    from sloth.operations.autoscaler import phase_look
+    from sloth.operations.autoscaler import phase_inspect
 
-    monkeypatch.setattr(phase_look, "list_vanished_nodes", lambda cluster: ["work-1"])
+    monkeypatch.setattr(phase_inspect, "list_vanished_nodes", lambda cluster: ["work-1"])
     scaled.scale({"batch": 1})
     assert scaled.scale(remove=["batch-1"]) == ["work-1"]
 
@@ -246,6 +246,6 @@ def test_a_server_that_signs_the_new_kubelet_has_a_known_clock(scaled, monkeypat
         return cluster
         yield
 
-    monkeypatch.setattr("sloth.phases.workers.sign_missing_certificates", sign_missing)
+    monkeypatch.setattr("sloth.phases.kubernetes.workers.sign_missing_certificates", sign_missing)
     scaled.scale({"work": 1})
     assert offsets and all(abs(offset) < CLOCK_LIMIT for offset in offsets)

@@ -6,11 +6,12 @@ from sloth.errors import ConnectError
 from sloth.kube import Client
 from sloth.model.volume import Volume
 from sloth.operations.autoscaler.phase_keep import undo_autoscaler_cordon
-from sloth.phases import lost_pods, volume_guard
-from sloth.phases.leave_check import mark_leaving
+from sloth.phases.nodes import lost_pods
+from sloth.phases.nodes.leave_check import mark_leaving
+from sloth.phases.volumes import guard
 from sloth.testing.kube import FakeKube
 
-COVERS = ("sloth/phases/volume_guard.py", "sloth/phases/leave_check.py", "sloth/cluster/change/review.py")
+COVERS = ("sloth/phases/volumes/guard.py", "sloth/phases/nodes/leave_check.py", "sloth/cluster/change/review.py")
 
 
 @pytest.fixture
@@ -18,7 +19,7 @@ def stored(scaled, monkeypatch):
     """batch-1 has a volume, batch-2 has none."""
     scaled.scale({"batch": 2})
     volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=("batch-1",))
-    monkeypatch.setattr(volume_guard, "list_volumes", lambda *_, **__: [volume])
+    monkeypatch.setattr(guard, "list_volumes", lambda *_, **__: [volume])
     return scaled
 
 
@@ -50,7 +51,7 @@ def test_nodes_wait_while_their_volumes_are_unknown(stored, monkeypatch):
         raise ConnectError("kube/route-lost", "the API does not respond", hint="sloth health")
 
     with monkeypatch.context() as patch:
-        patch.setattr(volume_guard, "list_volumes", fail)
+        patch.setattr(guard, "list_volumes", fail)
         assert stored.scale(remove=["batch-1", "batch-2"]) == ["batch-1", "batch-2", "work-1"]
     assert stored.scale() == ["batch-1", "work-1"]
 
@@ -67,7 +68,7 @@ def test_kept_node_takes_pods_again():
 def test_volume_that_comes_just_before_the_drain_keeps_its_node(scaled, monkeypatch):
     def provision_and_drain(*_):
         volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=("batch-1",))
-        monkeypatch.setattr(volume_guard, "list_volumes", lambda *_, **__: [volume])
+        monkeypatch.setattr(guard, "list_volumes", lambda *_, **__: [volume])
         yield from ()
         return True
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from sloth.backup.keys import append_signature, generate_backup_keys
 from sloth.backup.names import ARCHIVE, MANIFEST, build_backup_name, parse_cluster_name
-from sloth.backup.record import Keys
 from sloth.backup.scripts import RUN, Origin, program, render_template
+from sloth.backup.state_entries import Keys
 from sloth.backup.timer import OWN
 from sloth.node_setup import state_copy
 from tests.tools import system

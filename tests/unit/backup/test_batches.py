@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.keys import append_signature, generate_backup_keys
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.seen import Seen
+from sloth.backup.location_cache import Seen
+from sloth.backup.storage import DirectoryLocation
 from sloth.backup.wal.batches import Batch, forget_pruned_batches, read_chain
 from sloth.model.volume import VolumeCopy
 from tests.unit.backup.material import keys

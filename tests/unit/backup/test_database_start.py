@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.catalogue.render import DATABASE
-from sloth.cluster.claims import databases
-from sloth.cluster.claims.request import ClaimResult
+from sloth.addon_manager.render import DATABASE
+from sloth.cluster.volume_restore import databases
+from sloth.cluster.volume_restore.request import ClaimResult
 
-COVERS = ("sloth/cluster/claims/databases.py",)
+COVERS = ("sloth/cluster/volume_restore/databases.py",)
 RUNNING = {"running": {}}
 RESULT = ClaimResult(claim="shop/db", action="replaced", backup="b", wal_since=60, taken=120)
 

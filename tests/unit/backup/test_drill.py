@@ -7,23 +7,23 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.backup.integrity import record_damage
 from sloth.backup.last_drill import get_last_drill, with_last_drill
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.state import record_damage
-from sloth.cluster.claims.request import ClaimResult
+from sloth.backup.storage import DirectoryLocation
+from sloth.cluster.volume_restore.request import ClaimResult
 from sloth.config.load import load, load_recorded_spec
 from sloth.errors import KubernetesError, StateError, UsageError
-from sloth.model.kept_image import KeptImage
+from sloth.model.loaded_image import KeptImage
 from sloth.model.record import Record
-from sloth.operations.backup.drill.copy_spec import LEASE_NAMESPACE, build_drill_spec
+from sloth.operations.backup.drill.drill_spec import LEASE_NAMESPACE, build_drill_spec
 from sloth.operations.backup.drill.images import ImageSources, NoImage, normalize_image_name
-from sloth.operations.backup.drill.phases import StartWorkloads
-from sloth.operations.backup.drill.read_only import ReadOnlyLocation
+from sloth.operations.backup.drill.read_only_location import ReadOnlyLocation
 from sloth.operations.backup.drill.result import Check, DrillResult
-from sloth.operations.backup.drill.volumes import check_volumes
-from sloth.operations.backup.drill.workloads import Key, check_workload, group_pods_by_workload, list_held_jobs
+from sloth.operations.backup.drill.start_workloads import StartWorkloads
+from sloth.operations.backup.drill.volume_checks import check_volumes
+from sloth.operations.backup.drill.workload_checks import Key, check_workload, group_pods_by_workload, list_held_jobs
 
-COVERS = ("sloth/operations/backup/drill", "sloth/cluster/claims/request.py", "sloth/model/kept_image.py")
+COVERS = ("sloth/operations/backup/drill", "sloth/cluster/volume_restore/request.py", "sloth/model/loaded_image.py")
 
 NOW = 1_800_000_000
 OUTSIDE = "outside.example"  # in every value of the spec that leads somewhere

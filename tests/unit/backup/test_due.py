@@ -8,10 +8,10 @@ from time import strptime
 
 import pytest
 
-from sloth.backup.due import GRACE_SECONDS, compute_overdue_cutoff
+from sloth.backup.overdue import GRACE_SECONDS, compute_overdue_cutoff
 from sloth.backup.timer import UNITS
 from sloth.health.metrics import DUE_PROBE
-from sloth.model.calendar import convert_cron_to_calendar
+from sloth.model.cron import convert_cron_to_calendar
 
 SCHEDULES = [
     "* * * * *",

@@ -4,16 +4,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.state import Row, StoredVolumeBackup
-from sloth.cluster.claims.copies import Copies
+from sloth.backup.integrity import Row, StoredVolumeBackup
+from sloth.cluster.volume_restore.backup_choice import Copies
 from sloth.model.volume import VolumeCopy
-from sloth.operations.backup.namespace.earlier import describe_older_backups
+from sloth.operations.backup.namespace.older_backup_hints import describe_older_backups
 from sloth.operations.backup.namespace.plan import Entry, Plan
 
 COVERS = (
     "sloth/operations/backup/namespace/plan.py",
-    "sloth/cluster/claims/copies.py",
-    "sloth/operations/backup/namespace/earlier.py",
+    "sloth/cluster/volume_restore/backup_choice.py",
+    "sloth/operations/backup/namespace/older_backup_hints.py",
 )
 
 CLAIM = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "db"}}

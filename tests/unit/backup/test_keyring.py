@@ -7,7 +7,7 @@ import pytest
 
 from sloth.backup.certificate import is_successor_of
 from sloth.backup.keys import generate_backup_keys
-from sloth.backup.record import (
+from sloth.backup.state_entries import (
     UnfinishedRestore,
     get_current_keys,
     get_keyring,
@@ -18,7 +18,7 @@ from sloth.backup.record import (
     with_unfinished_restore,
 )
 from sloth.model.record import Record
-from sloth.state.places import open_state_store
+from sloth.state.backends import open_state_store
 from sloth.state.record_json import dump_record, parse_record
 
 ONE, TWO = generate_backup_keys("shop"), generate_backup_keys("shop")

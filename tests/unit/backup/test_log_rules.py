@@ -9,22 +9,22 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.backup.certificate import compute_fingerprint
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import with_keys
+from sloth.backup.integrity import Row
 from sloth.backup.retention import select_backups_to_keep
-from sloth.backup.state import Row
+from sloth.backup.state_entries import with_keys
+from sloth.backup.storage import DirectoryLocation
 from sloth.backup.wal.batches import Chain, list_batches
 from sloth.backup.wal.pruning import prune_wal, select_wal_bases
 from sloth.backup.wal.restore import OpenedWal
 from sloth.backup.wal.rewinds import Rewind
 from sloth.errors import KubernetesError
-from sloth.health import database_logs
-from sloth.health.view import NODES
+from sloth.health import backup_wal
+from sloth.health.cluster_view import NODES
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy
 from tests.unit.backup.material import keys
 
-COVERS = ("sloth/backup/wal/pruning.py", "sloth/health/database_logs.py")
+COVERS = ("sloth/backup/wal/pruning.py", "sloth/health/backup_wal.py")
 
 DAY = 86400
 NOW = 1_800_000_000
@@ -95,9 +95,9 @@ def build_view(monkeypatch, spoken, *, chain=None, age=9000, schedule="@daily", 
     """Describe a cluster with a database whose PersistentVolume has this age."""
     created = datetime.fromtimestamp(NOW - age, UTC).isoformat()
     claim = SimpleNamespace(volume=SimpleNamespace(claim="shop/db", created=created, nodes=("a",)), is_database=True)
-    monkeypatch.setattr(database_logs, "list_included_pvcs", lambda *_: {"shop/db": "pv", "shop/files": "other"})
-    monkeypatch.setattr(database_logs, "read_pvcs", lambda _: [claim])
-    monkeypatch.setattr(database_logs, "get_installed_schedule", lambda _: (schedule, "s3://a" if schedule else ""))
+    monkeypatch.setattr(backup_wal, "list_included_pvcs", lambda *_: {"shop/db": "pv", "shop/files": "other"})
+    monkeypatch.setattr(backup_wal, "read_pvcs", lambda _: [claim])
+    monkeypatch.setattr(backup_wal, "get_installed_schedule", lambda _: (schedule, "s3://a" if schedule else ""))
     backups = SimpleNamespace(wal_chains={"pv": chain} if chain else {}, rows=[describe_backup(copy)], address="s3://a")
     spec = SimpleNamespace(backup=None)
     return SimpleNamespace(
@@ -119,8 +119,7 @@ def build_view(monkeypatch, spoken, *, chain=None, age=9000, schedule="@daily", 
 def test_database_without_an_archive_for_three_minutes_is_a_warning(monkeypatch, report, settings, warnings, risks):
     view = build_view(monkeypatch, [("leader", f"shop/db {NOW} {report}|")], copy=replace(COPY, log=""), **settings)
     found = [
-        [each.code for each in rule(view)]
-        for rule in (database_logs.check_wal_archives, database_logs.check_missing_wal_archives)
+        [each.code for each in rule(view)] for rule in (backup_wal.check_wal_archives, backup_wal.check_missing_wal_archives)
     ]
     assert found == [["backup-log-unused"] * warnings, ["backup-log-unused"] * risks]
 
@@ -152,9 +151,9 @@ def test_status_trusts_only_a_current_log_that_has_a_base(monkeypatch, age, repo
     spoken = [("leader", f"shop/db {NOW - age} {report}|"), ("former", f"shop/db {NOW - 9000} failed - log 0 - old|")]
     chain = Chain((), NOW - 3000, has_gap=report.endswith("gap"), last=name_segment(1))
     view = build_view(monkeypatch, spoken[:1] if report == "nonsense" else spoken, chain=chain)
-    findings = [*database_logs.check_wal_archives(view), *database_logs.check_missing_wal_archives(view)]
+    findings = [*backup_wal.check_wal_archives(view), *backup_wal.check_missing_wal_archives(view)]
     assert [finding.code for finding in findings] == [code]
-    assert [each["loss"] for each in database_logs.describe_database_losses(view)] == [loss]
+    assert [each["loss"] for each in backup_wal.describe_database_losses(view)] == [loss]
 
 
 @pytest.mark.parametrize(
@@ -170,5 +169,5 @@ def test_time_in_which_the_node_was_off_is_no_loss(monkeypatch, noticed, has_ssh
     }
     view = build_view(monkeypatch, [])
     view.spoken, view.answered = lambda key: [("leader", facts[key])], lambda _: has_ssh
-    [database], [finding] = database_logs.describe_database_losses(view), database_logs.check_wal_archives(view)
+    [database], [finding] = backup_wal.describe_database_losses(view), backup_wal.check_wal_archives(view)
     assert database["loss"] == loss and finding.hint.startswith(command)

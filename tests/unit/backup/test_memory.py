@@ -1,6 +1,6 @@
 """What the record remembers of backups survives being written and read, secrets as secrets."""
 
-from sloth.backup.record import (
+from sloth.backup.state_entries import (
     OperationResult,
     UnfinishedRestore,
     build_status_summary,

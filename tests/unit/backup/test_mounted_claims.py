@@ -7,28 +7,28 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.disk_notes import with_pre_restore_machines
+from sloth.backup.node_disk_state import with_pre_restore_machines
 from sloth.backup.scripts import render_template
-from sloth.cluster.claims import mounted
-from sloth.cluster.claims.copies import BackupChoice
-from sloth.cluster.claims.mounting import Mounter, restore_token
-from sloth.cluster.claims.request import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore import mounted
+from sloth.cluster.volume_restore.backup_choice import BackupChoice
+from sloth.cluster.volume_restore.mounting import Mounter, restore_token
+from sloth.cluster.volume_restore.request import ClaimResult, RestoreRequest
 from sloth.errors import SlothError, StepError
 from sloth.model.phase import Each
 from sloth.model.step import Result
 from sloth.model.volume import VolumeCopy
 from sloth.operations.backup.mounted_claims import is_lost_with_machines
-from sloth.phases.claims.objects import Objects
+from sloth.phases.volumes.migration.objects import Objects
 from tests.unit.phases import orders
 
 COVERS = (
-    "sloth/cluster/claims/mounted.py",
-    "sloth/cluster/claims/mounting.py",
-    "sloth/cluster/claims/new_volume.py",
+    "sloth/cluster/volume_restore/mounted.py",
+    "sloth/cluster/volume_restore/mounting.py",
+    "sloth/cluster/volume_restore/new_volume.py",
     "sloth/operations/backup/mounted_claims.py",
-    "sloth/cluster/claims/request.py",
-    "sloth/cluster/claims/copies.py",
-    "sloth/phases/claims/objects.py",
+    "sloth/cluster/volume_restore/request.py",
+    "sloth/cluster/volume_restore/backup_choice.py",
+    "sloth/phases/volumes/migration/objects.py",
 )
 
 COPY = VolumeCopy(volume="pv", claim="shop/data", node="cp-1", path="", file="f", size=1, sha256="", taken=1, mounted=True)

@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from sloth.backup.integrity import Row, StoredVolumeBackup
 from sloth.backup.manifest import split_signature
 from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, VERIFIED, build_backup_name, build_volume_filename
 from sloth.backup.pruning import plan_pruning
 from sloth.backup.retention import DAY, HOUR, build_retention_policy
-from sloth.backup.state import Row, StoredVolumeBackup
 from sloth.model.record import Record
 from sloth.model.spec import KeepSpec
 from sloth.model.volume import Base, VolumeCopy

@@ -6,17 +6,17 @@ from unittest.mock import Mock
 import boto3
 import pytest
 
+from sloth.backup.bucket_protection import enable_versioning
 from sloth.backup.catalogue import catalogue, choose_backup, find_backup, open_backup_location, prepare_node_uploads
 from sloth.backup.names import ARCHIVE, MANIFEST, build_volume_filename
-from sloth.backup.protection import enable_versioning
-from sloth.backup.record import with_installed_schedule
+from sloth.backup.state_entries import with_installed_schedule
 from sloth.errors import SlothError
-from sloth.operations.backup.drill.read_only import ReadOnlyLocation
+from sloth.operations.backup.drill.read_only_location import ReadOnlyLocation
 from tests.unit.backup import test_protection
 from tests.unit.backup.test_protection import DAY
 from tests.unit.state.aws_server import BUCKET
 
-COVERS = ("sloth/operations/backup/drill/read_only.py", "sloth/object_store/versioning.py")
+COVERS = ("sloth/operations/backup/drill/read_only_location.py", "sloth/object_store/versioning.py")
 
 shop = test_protection.shop
 

@@ -7,7 +7,7 @@ import pytest
 
 from sloth.backup.catalogue import build_node_key_policy, build_upload_settings
 from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, MARK, VERIFIED, build_volume_filename
-from sloth.backup.places import open_location
+from sloth.backup.storage import open_location
 from sloth.backup.timer import CURL
 from sloth.errors import UsageError
 from sloth.model.spec import BackupSpec, ClusterSpec

@@ -5,14 +5,18 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.model.gone_node import advise_abandoning_node, advise_replacement
+from sloth.model.lost_node_hints import advise_abandoning_node, advise_replacement
 from sloth.model.volume import HOSTNAME
-from sloth.phases.claims.placement import DiskSpace, Placement
-from sloth.phases.claims.users import list_claim_consumers
+from sloth.phases.volumes.migration.claim_consumers import list_claim_consumers
+from sloth.phases.volumes.migration.placement import DiskSpace, Placement
 from tests.cli.volumes.conftest import affinity
 from tests.unit.phases import orders
 
-COVERS = ("sloth/phases/claims/placement.py", "sloth/phases/claims/users.py", "sloth/model/gone_node.py")
+COVERS = (
+    "sloth/phases/volumes/migration/placement.py",
+    "sloth/phases/volumes/migration/claim_consumers.py",
+    "sloth/model/lost_node_hints.py",
+)
 
 CLAIM = "shop/data-db-0"
 ROOMS = {"a": DiskSpace(free=900, total=1000), "b": DiskSpace(free=500, total=1000)}

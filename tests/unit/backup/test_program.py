@@ -14,12 +14,12 @@ from urllib.parse import unquote
 import pytest
 
 from sloth.backup.catalogue import build_upload_settings
-from sloth.backup.cms import DecryptionError, decrypt
+from sloth.backup.cms_decryption import DecryptionError, decrypt
 from sloth.backup.keys import check_signature, compute_fingerprint
 from sloth.backup.manifest import split_signature
 from sloth.backup.names import MARK
-from sloth.backup.places import open_location
 from sloth.backup.scripts import Origin, program, render_s3_upload, send_to_folder
+from sloth.backup.storage import open_location
 from sloth.backup.timer import CURL
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret

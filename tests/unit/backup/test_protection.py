@@ -12,15 +12,14 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup import recent
-from sloth.backup.agreed_keep import with_imported_retention, with_previous_retention
 from sloth.backup.catalogue import choose_backup, find_backup, open_backup_location
+from sloth.backup.confirmed_retention import with_imported_retention, with_previous_retention
 from sloth.backup.inventory import Inventory
 from sloth.backup.keys import append_signature, compute_fingerprint
 from sloth.backup.last_drill import LastDrill, with_last_drill
 from sloth.backup.names import ARCHIVE, MANIFEST, MARK, build_backup_name, build_volume_filename, list_complete_backups
-from sloth.backup.pins import digest_manifest
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import (
+from sloth.backup.pinned_digests import digest_manifest
+from sloth.backup.state_entries import (
     UnfinishedRestore,
     with_backup_location,
     with_installed_schedule,
@@ -28,10 +27,11 @@ from sloth.backup.record import (
     with_last_backup,
     with_unfinished_restore,
 )
+from sloth.backup.storage import DirectoryLocation
 from sloth.errors import SlothError
 from sloth.health import backups
+from sloth.health.cluster_view import VOLUMES, View
 from sloth.health.rules import RULES
-from sloth.health.view import VOLUMES, View
 from sloth.model.export_gap import ExportGap
 from sloth.model.facts import Facts
 from sloth.model.node import Lease
@@ -40,11 +40,15 @@ from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec
 from sloth.model.volume import PROVISIONED_BY, build_local_volume_fields
 from sloth.operations.backup import action_prune, prune_unattended
-from sloth.operations.backup.phase_sent import UploadedBackups
+from sloth.operations.backup.phase_uploaded_backups import UploadedBackups
 from tests.screen import run_on_screen
 from tests.unit.backup.material import keys
 
-COVERS = ("sloth/operations/backup/prune_unattended.py", "sloth/operations/backup/phase_sent.py", "sloth/model/export_gap.py")
+COVERS = (
+    "sloth/operations/backup/prune_unattended.py",
+    "sloth/operations/backup/phase_uploaded_backups.py",
+    "sloth/model/export_gap.py",
+)
 
 DAY = 86400
 ZEROS = hashlib.sha256(bytes(500)).hexdigest()

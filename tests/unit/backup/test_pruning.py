@@ -6,10 +6,10 @@ from types import SimpleNamespace
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sloth.backup.integrity import Row, StoredVolumeBackup
 from sloth.backup.names import build_backup_name
 from sloth.backup.pruning import plan_pruning
-from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
-from sloth.backup.state import Row, StoredVolumeBackup
+from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy
 

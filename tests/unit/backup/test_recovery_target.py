@@ -4,10 +4,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.backup.wal.moment import parse_recovery_target
+from sloth.backup.wal.recovery_target import parse_recovery_target
 from sloth.errors import UsageError
 
-COVERS = ("sloth/backup/wal/moment.py",)
+COVERS = ("sloth/backup/wal/recovery_target.py",)
 
 NOON = datetime(2026, 1, 31, 12, tzinfo=UTC).timestamp()
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.model.volume import stand_in_for
-from sloth.model.volume_view import VolumeView
+from sloth.model.volume_status import VolumeView
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
 
 COVERS = ("sloth/operations/backup/restore_volumes.py",)

@@ -3,8 +3,8 @@
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from sloth.backup.record import find_future_dated
 from sloth.backup.retention import DAY, HOUR, WEEK, find_misordered_backups, select_backups_to_keep
+from sloth.backup.state_entries import find_future_dated
 
 COVERS = ("sloth/model/backup_settings.py",)
 

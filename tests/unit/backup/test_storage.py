@@ -10,7 +10,7 @@ import pytest
 
 from sloth.backup.catalogue import build_upload_settings
 from sloth.backup.names import ARCHIVE, MANIFEST, list_complete_backups
-from sloth.backup.places import BucketLocation, DirectoryLocation, open_location
+from sloth.backup.storage import BucketLocation, DirectoryLocation, open_location
 from sloth.backup.timer import CURL
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.model.secret import Reference, Secret
@@ -77,7 +77,7 @@ def test_a_full_disk_leaves_no_half_file(tmp_path, monkeypatch):
     def full(_descriptor):
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr("sloth.backup.places.os.fsync", full)
+    monkeypatch.setattr("sloth.backup.storage.os.fsync", full)
     with pytest.raises(StateError) as caught:
         place.store("a" + ARCHIVE, source)
     assert caught.value.code == "state/disk-full"

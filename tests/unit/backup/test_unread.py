@@ -9,18 +9,18 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup.catalogue import catalogue, choose_backup
+from sloth.backup.key_rotation import list_trusted_digests
 from sloth.backup.keys import append_signature
 from sloth.backup.names import ARCHIVE, MANIFEST
-from sloth.backup.rotation import list_trusted_digests
-from sloth.backup.unread import describe_read_failure
-from sloth.cluster.aftermath import restore_lost_volumes
-from sloth.cluster.claims.copies import Copies
+from sloth.backup.unreadable_files import describe_read_failure
+from sloth.cluster.lost_volumes import restore_lost_volumes
+from sloth.cluster.volume_restore.backup_choice import Copies
 from sloth.errors import StateError
 from sloth.operations.backup import table
 from tests.unit.backup.material import keys
 from tests.unit.backup.test_protection import shop as shop  # noqa: PLC0414
 
-COVERS = ("sloth/cluster/claims/copies.py", "sloth/operations/backup/table.py", "sloth/cluster/aftermath.py")
+COVERS = ("sloth/cluster/volume_restore/backup_choice.py", "sloth/operations/backup/table.py", "sloth/cluster/lost_volumes.py")
 
 COPY = ".volume-1.tar.gz.cms"
 

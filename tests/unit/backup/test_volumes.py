@@ -10,8 +10,8 @@ from sloth.backup.catalogue import catalogue, delete_backups, remove_unfinished
 from sloth.backup.keys import append_signature
 from sloth.backup.manifest import split_signature
 from sloth.backup.names import ARCHIVE, MANIFEST, build_volume_filename
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import with_keys
+from sloth.backup.state_entries import with_keys
+from sloth.backup.storage import DirectoryLocation
 from sloth.backup.volumes import (
     MAX_GIB,
     KeptVolume,

@@ -5,13 +5,13 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.certificates.rotation import STAGES, Authority, parse_rotation
+from sloth.certificates.ca_rotation import STAGES, Authority, parse_rotation
 from sloth.errors import KubernetesError, StateError, StepError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.step import Result
-from sloth.operations.certificates.phase_authorities import RotateAuthorities
+from sloth.operations.certificates.phase_rotate_ca import RotateAuthorities
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 

@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 from cryptography.x509.oid import NameOID
 
 from sloth.model.secret import Secret
-from sloth.operations.certificates.authority import YEARS, create_ca, create_cross_signed_ca
+from sloth.operations.certificates.generate_keys import YEARS, create_ca, create_cross_signed_ca
 
 
 def openssl(*words, stdin=""):

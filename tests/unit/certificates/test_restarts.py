@@ -4,13 +4,17 @@ import subprocess
 
 import pytest
 
-from sloth.analytics.authority_users import list_workloads_without_ca
-from sloth.analytics.restarts import list_interrupted_sites, predict_restart_outages
-from sloth.certificates.rotation import Rotation, parse_rotation
-from sloth.certificates.steps import restart_workloads
-from sloth.node_setup.admin import Admin
+from sloth.analytics.ca_consumers import list_workloads_without_ca
+from sloth.analytics.restart_outages import list_interrupted_sites, predict_restart_outages
+from sloth.certificates.ca_rotation import Rotation, parse_rotation
+from sloth.certificates.ca_rotation_steps import restart_workloads
+from sloth.node_setup.admin_access import Admin
 
-COVERS = ("sloth/analytics/authority_users.py", "sloth/analytics/restarts.py", "sloth/certificates/files/restart-workloads.sh")
+COVERS = (
+    "sloth/analytics/ca_consumers.py",
+    "sloth/analytics/restart_outages.py",
+    "sloth/certificates/files/restart-workloads.sh",
+)
 
 
 def meta(name):

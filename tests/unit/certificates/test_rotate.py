@@ -15,7 +15,7 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.operations.certificates.phase_await_servers import AwaitServers
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
-from sloth.phases.kubeconfig import ReadKubeconfig
+from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
 from tests.unit.phases import orders
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.orders import Named, Player

@@ -5,7 +5,7 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.clouds.choose import catalogue_request, choose_placements, pool_of, skipped_size_notes
+from sloth.clouds.placement import catalogue_request, choose_placements, pool_of, skipped_size_notes
 from sloth.model.cloud import Catalogue, Quota, Size, Wanted
 from tests.unit.clouds.toy import TOY, catalogue, names, pool, spec
 

@@ -9,14 +9,14 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.catalogue.site_address import choose_ingress_node
+from sloth.addon_manager.site_address import choose_ingress_node
 from sloth.clouds.node_roles import firewalls_by_pool, roles_by_pool, with_roles
-from sloth.cluster.commands import UP
-from sloth.cluster.release import find_cloud_resources
+from sloth.cluster.command_requirements import UP
+from sloth.cluster.controller_resources import find_cloud_resources
 from sloth.errors import ConfigError, ConnectError
 from sloth.model.record import Record
-from sloth.phases.dns import _find_dns_targets
-from sloth.phases.immutable_fields import refuse_immutable_changes
+from sloth.phases.kubernetes.immutable_fields import refuse_immutable_changes
+from sloth.phases.machines.dns import _find_dns_targets
 from sloth.runtime.logins import build_node_login
 from tests.clouds.test_rights import PAGES
 from tests.kube.addons.test_clouds import cluster_of, of, rendered
@@ -24,7 +24,12 @@ from tests.unit.autoscaler.test_spec import problems, spec_of
 from tests.unit.ssh.ssh_server import Server, host_key, line
 from tests.unit.ssh.test_connect import connected
 
-COVERS = ("sloth/phases/immutable_fields.py", "sloth/config/rules/clouds.py", "sloth/cluster/release.py", "sloth/phases/dns.py")
+COVERS = (
+    "sloth/phases/kubernetes/immutable_fields.py",
+    "sloth/config/rules/clouds.py",
+    "sloth/cluster/controller_resources.py",
+    "sloth/phases/machines/dns.py",
+)
 
 POLICY = "arn:aws:iam::123456789012:policy/read"
 EXISTING = {"vpc": "vpc-01", "subnets": ["subnet-01"]}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.cluster.commands import PLAN
+from sloth.cluster.command_requirements import PLAN
 from sloth.config.load import load_recorded_spec
 from sloth.errors import ConnectError
 from sloth.model.options import Options

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth import registry
-from sloth.catalogue.notices import list_addon_warnings
+from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.model.spec import AccessSpec, AddonSpec, ClusterSpec, OpenPort, PoolSpec
 
 COVERS = ("sloth/contracts/cloud_limits.py",)

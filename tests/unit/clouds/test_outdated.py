@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.phases.outdated_machines import list_differing_pool_fields
+from sloth.phases.machines.outdated_machines import list_differing_pool_fields
 
-COVERS = ("sloth/phases/outdated_machines.py",)
+COVERS = ("sloth/phases/machines/outdated_machines.py",)
 
 POOL = {"size": ["large", "small"], "volumes": ({"name": "data", "size": "10Gi"},)}
 PLACED = {"size": "small", "public": True, "spot": False, "volumes": [{"name": "data", "size": "10Gi"}]}

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.identity import ensure_cluster_identity, get_cluster_id, predates_cluster_id
-from sloth.model.names import NamePlan
+from sloth.model.cluster_id import ensure_cluster_identity, get_cluster_id, predates_cluster_id
+from sloth.model.created_resources import CreatedResources, read_created_resources, with_created_resources
+from sloth.model.dns_records import NamePlan
 from sloth.model.node import Machine
-from sloth.model.originals import CreatedResources, read_created_resources, with_created_resources
 from sloth.model.ownership import (
     Deletion,
     Evidence,
@@ -23,7 +23,7 @@ from sloth.model.ownership import (
 from sloth.model.record import Record
 from sloth.runtime.logins import generate_mesh_seed
 
-COVERS = ("sloth/model/ownership.py", "sloth/model/originals.py", "sloth/model/identity.py")
+COVERS = ("sloth/model/ownership.py", "sloth/model/created_resources.py", "sloth/model/cluster_id.py")
 
 
 def thing(kind, ident, **more):

@@ -6,18 +6,18 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import choose_placements
+from sloth.clouds.placement import choose_placements
 from sloth.clouds.prices import make_bill_item
-from sloth.engine.moved import list_plan_differences
-from sloth.model.bill import Bill, BillItem
+from sloth.engine.outdated_plan import list_plan_differences
 from sloth.model.cloud import PriceList, Size, Wanted
+from sloth.model.cost_estimate import Bill, BillItem
 from sloth.model.spec import ClusterSpec
 from sloth.runtime import price_list
 from tests.clouds import fakes
 from tests.clouds.fakes import rest
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 
-COVERS = ("sloth/cluster/bill.py", "sloth/model/bill.py", "sloth/model/money.py", "sloth/runtime/price_list.py")
+COVERS = ("sloth/cluster/cost_estimate.py", "sloth/model/cost_estimate.py", "sloth/model/money.py", "sloth/runtime/price_list.py")
 
 
 @pytest.fixture(autouse=True)

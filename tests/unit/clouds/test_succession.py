@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.clouds.choose import PlacementHistory, choose_placements, pool_of
-from sloth.clouds.places import INHERITED
-from sloth.clouds.refusals import Choice
-from sloth.clouds.succession import inherit_locations, predict_locations
-from sloth.model.goal import PendingChange
+from sloth.clouds.capacity_refusals import Choice
+from sloth.clouds.inherited_locations import inherit_locations, predict_locations
+from sloth.clouds.placement import PlacementHistory, choose_placements, pool_of
+from sloth.clouds.pool_matching import INHERITED
 from sloth.model.node import Lease
+from sloth.model.pending_change import PendingChange
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec

@@ -7,8 +7,8 @@ import pytest
 from sloth.api import with_trust_limits
 from sloth.model.cloud_drift import Marks
 from sloth.pulumi.drift import Policy, find_tolerated_drift
-from sloth.pulumi.keeping import add_kept_to_properties
-from sloth.pulumi.kept import remove_kept_from_inputs
+from sloth.pulumi.preserve_external_values import add_kept_to_properties
+from sloth.pulumi.property_ownership import remove_kept_from_inputs
 from tests.clouds.test_kept import declare
 from tests.unit.pulumi.test_kept import preview
 

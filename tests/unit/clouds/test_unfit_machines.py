@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.clouds.choose import choose_placements, undersized_node_notes
+from sloth.clouds.placement import choose_placements, undersized_node_notes
 from sloth.config.load import load
 from sloth.config.rules.images import is_unsupported_image
 from sloth.errors import ConfigError

@@ -15,8 +15,8 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.backup.record import get_last_result, get_unfinished_restore, with_keys
 from sloth.backup.scripts import LIST_SENT, RESTORE
+from sloth.backup.state_entries import get_last_result, get_unfinished_restore, with_keys
 from sloth.cluster.up_action import bring_up
 from sloth.etcd.access import EtcdAccess
 from sloth.model.step import Do

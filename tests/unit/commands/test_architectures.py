@@ -22,7 +22,7 @@ from tests.unit.commands.toy_upgrade import NEW, OLD, UpgradableToy, UpgradeWorl
 from tests.unit.commands.world import ToyProvider
 
 COVERS = (
-    "sloth/phases/architectures.py",
+    "sloth/phases/machines/architectures.py",
     "sloth/runtime/architectures.py",
     "sloth/runtime/artifacts.py",
     "sloth/model/architecture.py",
@@ -136,7 +136,7 @@ def test_an_unknown_architecture_is_refused(world):
 
 def test_up_needs_no_function_that_macos_lacks(world, monkeypatch):
     """Python's documentation of `os` says for each of them that macOS does not have it."""
-    from sloth.artifacts.bar import count_cpu_cores
+    from sloth.artifacts.build_progress import count_cpu_cores
 
     for name in ("fdatasync", "sched_getaffinity", "memfd_create", "pipe2", "posix_fallocate"):
         monkeypatch.delattr(os, name, raising=False)

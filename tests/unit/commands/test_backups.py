@@ -22,9 +22,9 @@ from sloth.backup.catalogue import (
 )
 from sloth.backup.keys import generate_backup_keys
 from sloth.backup.lineage import Lineages
+from sloth.backup.location_cache import Seen
 from sloth.backup.names import ARCHIVE, MANIFEST, VERIFIED, parse_backup_time
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.record import (
+from sloth.backup.state_entries import (
     OperationResult,
     UnfinishedRestore,
     with_backup_location,
@@ -33,7 +33,7 @@ from sloth.backup.record import (
     with_last_backup,
     with_last_result,
 )
-from sloth.backup.seen import Seen
+from sloth.backup.storage import DirectoryLocation
 from sloth.errors import KubernetesError, StateError, StepError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease
@@ -41,12 +41,12 @@ from sloth.model.options import Options
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec, PoolSpec
-from sloth.model.words import format_timestamp
+from sloth.model.text_formatting import format_timestamp
 from sloth.operations.backup import action_prune
 from sloth.operations.backup.action_restore import _back_up_current_data, _choose_restore, _confirm_restore, restore_backup
-from sloth.operations.backup.fetch import download_backup, open_backup, read_secret_keys
 from sloth.operations.backup.phase_create import CreatedBackup
-from sloth.runtime.prompts import with_terminal_user
+from sloth.operations.backup.transfer import download_backup, open_backup, read_secret_keys
+from sloth.runtime.terminal_user import with_terminal_user
 from tests.answers import answer_questions
 from tests.unit.backup.material import Site, keys
 
@@ -56,13 +56,13 @@ COVERS = (
     "sloth/operations/backup/action_prune.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/operations/backup/action_verify.py",
-    "sloth/operations/backup/fetch.py",
+    "sloth/operations/backup/transfer.py",
     "sloth/operations/backup/flow.py",
     "sloth/operations/backup/phase_create.py",
     "sloth/backup/catalogue.py",
     "sloth/backup/keys.py",
-    "sloth/backup/seen.py",
-    "sloth/backup/trusted.py",
+    "sloth/backup/location_cache.py",
+    "sloth/backup/manifest_trust.py",
     "sloth/runtime/backup_files.py",
 )
 

@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.change.goal import with_request, without_deleted_nodes
+from sloth.cluster.change.batches import plan_batches
+from sloth.cluster.change.pending import with_request, without_deleted_nodes
 from sloth.cluster.change.request import Request
-from sloth.cluster.change.turns import plan_batches
 from sloth.config.load import load_recorded_spec
 from sloth.model.record import Record
 from sloth.phases.plan import plan_node_changes
 
-COVERS = ("sloth/cluster/change/turns.py", "sloth/cluster/change/goal.py", "sloth/cluster/change/request.py")
+COVERS = ("sloth/cluster/change/batches.py", "sloth/cluster/change/pending.py", "sloth/cluster/change/request.py")
 
 POOLS = [
     {"name": "cp", "role": "control-plane", "provider": "local", "count": 3},

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import get_keyring
+from sloth.backup.state_entries import get_keyring
 from sloth.cluster.down_action import take_down
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
@@ -21,11 +21,11 @@ from tests.unit.commands.restore_flow import DATA
 
 COVERS = (
     "sloth/cluster/down_action.py",
-    "sloth/backup/record.py",
+    "sloth/backup/state_entries.py",
     "sloth/operations/state/actions.py",
-    "sloth/operations/state/unopened.py",
+    "sloth/operations/state/undecryptable_record.py",
     "sloth/operations/backup/action_restore.py",
-    "sloth/runtime/export_gap.py",
+    "sloth/runtime/backup_export.py",
 )
 
 

@@ -11,13 +11,13 @@ from sloth.errors import UsageError
 from sloth.model.command_needs import Command
 from sloth.model.spec import HostSpec
 from sloth.model.step import Result
-from sloth.node_setup.inventory import FOLDER, format_owner_line
-from sloth.phases.survey import Survey
+from sloth.node_setup.host_inventory import FOLDER, format_owner_line
+from sloth.phases.find_machines import Survey
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/cluster/down_action.py", "sloth/phases/inventory.py")
+COVERS = ("sloth/cluster/down_action.py", "sloth/phases/hosts/inventory.py")
 
 OURS = "made /etc/sloth\npackage wireguard-tools\nreinstalled haproxy\nstage mesh\n"
 

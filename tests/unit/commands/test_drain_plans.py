@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.analytics.snapshot import Node, Pod, Snapshot
-from sloth.analytics.turns import DrainPlanner
+from sloth.analytics.cluster_snapshot import Node, Pod, Snapshot
+from sloth.analytics.drain_planner import DrainPlanner
 from sloth.kube.workloads.owners import Key
 
-COVERS = ("sloth/analytics/turns.py", "sloth/phases/vacate.py")
+COVERS = ("sloth/analytics/drain_planner.py", "sloth/phases/nodes/temporary_drain.py")
 
 LABELS = {"app": "db"}
 STATEFUL_SET = {"metadata": {"namespace": "shop"}, "spec": {"template": {"metadata": {"labels": LABELS}}}}

@@ -10,10 +10,10 @@ from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, SlothError
 from sloth.model.record import Record
-from sloth.phases.immutable_fields import list_setting_change_warnings
+from sloth.phases.kubernetes.immutable_fields import list_setting_change_warnings
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/phases/immutable_fields.py",)
+COVERS = ("sloth/phases/kubernetes/immutable_fields.py",)
 
 FIXED = {
     "spec.kubernetes.encryption.enabled": ("kubernetes: {encryption: {enabled: false}}", "true"),
@@ -52,7 +52,7 @@ def test_a_running_cluster_keeps_it(world, field):
 @pytest.mark.parametrize("field", FIXED)
 def test_so_does_one_whose_first_run_was_cut_off_after_it_was_founded(world, field, monkeypatch):
     monkeypatch.setattr(
-        "sloth.phases.workers.Workers.run", lambda *_: (_ for _ in ()).throw(SlothError("run/x", "off", hint="x"))
+        "sloth.phases.kubernetes.workers.Workers.run", lambda *_: (_ for _ in ()).throw(SlothError("run/x", "off", hint="x"))
     )
     with pytest.raises(SlothError):
         bring_up(world.options, yes=True)

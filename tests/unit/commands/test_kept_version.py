@@ -16,7 +16,7 @@ from tests.unit.commands.upgrade_flow import UpgradeWorld
 from tests.unit.commands.world import World
 from tests.version_data import NEWEST
 
-COVERS = ("sloth/runtime/kept_version.py",)
+COVERS = ("sloth/runtime/kubernetes_version.py",)
 
 
 def release(patch, *versions, pause="1.0"):

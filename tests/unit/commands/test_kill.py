@@ -14,7 +14,7 @@ COVERS = (
     "sloth/engine/runner.py",
     "sloth/phases/leases.py",
     "sloth/phases/connect.py",
-    "sloth/phases/stamp.py",
+    "sloth/phases/completion_marker.py",
     "sloth/runtime/earlier_runs.py",
 )
 

@@ -8,23 +8,23 @@ from urllib.parse import quote
 import pytest
 from typer.testing import CliRunner
 
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.lock_file import read_lock
 from sloth.cli.main import app
 from sloth.config.load import load, load_recorded_spec
-from sloth.config.references import read_webhook_url
 from sloth.config.rules.maintenance import warn_of_ineffective_fields
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
+from sloth.config.urls_and_certificates import read_webhook_url
 from sloth.errors import SlothError
-from sloth.health.rounds import PROBE
+from sloth.health.maintenance import PROBE
 from sloth.model.artifact import Artifact, Need
-from sloth.model.calendar import find_next_run, list_runs_before
+from sloth.model.cron import find_next_run, list_runs_before
 from sloth.model.facts import Facts
+from sloth.model.maintenance_state import MaintenanceState, parse_newest_state
 from sloth.model.record import Record
-from sloth.model.round_state import MaintenanceState, parse_newest_state
-from sloth.operations.maintain.phase_etcd import require_disk_space
-from sloth.operations.maintain.problems import group_findings, queue_resolved_problems
-from sloth.operations.maintain.round import _WRITE
-from sloth.operations.maintain.webhook import compose_message, send_message
+from sloth.operations.maintenance.phase_etcd import require_disk_space
+from sloth.operations.maintenance.problems import group_findings, queue_resolved_problems
+from sloth.operations.maintenance.run import _WRITE
+from sloth.operations.maintenance.webhook import compose_message, send_message
 from sloth.runtime.cluster_pins import with_cluster_pins
 from sloth.runtime.lock_file import lock_path
 from tests.degraded_cluster.maintenance import NOTIFY, TOPIC, serve_webhook
@@ -32,12 +32,12 @@ from tests.unit.commands.world import SPEC
 from tests.unit.health.views import healthy_view, told_by_all
 
 COVERS = (
-    "sloth/operations/maintain",
-    "sloth/operations/maintain/window.py",
+    "sloth/operations/maintenance",
+    "sloth/operations/maintenance/window.py",
     "sloth/config/rules/maintenance.py",
-    "sloth/health/rounds.py",
-    "sloth/model/calendar.py",
-    "sloth/model/round_state.py",
+    "sloth/health/maintenance.py",
+    "sloth/model/cron.py",
+    "sloth/model/maintenance_state.py",
     "sloth/runtime/cluster_pins.py",
     "sloth/runtime/lock_file.py",
 )

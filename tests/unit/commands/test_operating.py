@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
+from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.options import Options
@@ -24,8 +24,8 @@ COVERS = (
     "sloth/operations/certificates",
     "sloth/health/outcome.py",
     "sloth/runtime/health_view.py",
-    "sloth/phases/due_certificates.py",
-    "sloth/phases/mesh_key.py",
+    "sloth/phases/certificates/renew.py",
+    "sloth/phases/mesh/key.py",
     "sloth/model/drift.py",
     "sloth/certificates/pod_tokens.py",
     "sloth/state/rekey.py",

@@ -13,12 +13,12 @@ from sloth.testing import FakeMachines
 from tests.unit.commands.world import World
 
 COVERS = (
-    "sloth/phases/preflight.py",
-    "sloth/phases/machines.py",
-    "sloth/phases/protection.py",
+    "sloth/phases/machines/preflight.py",
+    "sloth/phases/machines/create.py",
+    "sloth/phases/machines/protection.py",
     "sloth/clouds/protection.py",
     "sloth/cluster/change/review.py",
-    "sloth/cluster/consent.py",
+    "sloth/cluster/data_loss_consent.py",
 )
 
 

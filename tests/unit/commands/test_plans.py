@@ -20,9 +20,9 @@ COVERS = (
     "sloth/cluster/plan_file.py",
     "sloth/cluster/target_filter.py",
     "sloth/cluster/plan_action.py",
-    "sloth/cluster/rehearsal.py",
+    "sloth/cluster/dry_run.py",
     "sloth/cluster/up_action.py",
-    "sloth/engine/moved.py",
+    "sloth/engine/outdated_plan.py",
     "sloth/model/up_plan.py",
 )
 
@@ -203,7 +203,7 @@ def test_what_moved_is_named_also_if_the_nodes_cannot_be_asked(world, file):
 
 
 def test_another_run_between_the_last_look_and_the_lock_is_noticed(world, file, monkeypatch):
-    from sloth.cluster import rehearsal as planning
+    from sloth.cluster import dry_run as planning
 
     up(world)
     world.write(workers=3)

@@ -6,12 +6,12 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.backup.record import get_unfinished_restore, revision_bump
-from sloth.backup.way_back import get_rollback_point
+from sloth.backup.rollback import get_rollback_point
+from sloth.backup.state_entries import get_unfinished_restore, revision_bump
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.model.encryption import create_initial_encryption
-from sloth.model.node_state import NodeState
+from sloth.model.node_restore_layout import NodeState
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Result, Wait
 from sloth.model.versions import format_minor_version
@@ -22,14 +22,14 @@ from tests.unit.commands import restore_flow, toy
 from tests.unit.commands.restore_flow import API, DATA, MEMBER, SERVERS, Saving
 
 COVERS = (
-    "sloth/operations/backup/failed_restore.py",
+    "sloth/operations/backup/restore_rollback.py",
     "sloth/operations/backup/phase_roll_back.py",
     "sloth/operations/backup/phase_restore.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/operations/backup/restore_flow.py",
     "sloth/operations/backup/lost_cluster.py",
     "sloth/operations/backup/phase_etcd_version.py",
-    "sloth/backup/way_back.py",
+    "sloth/backup/rollback.py",
     "sloth/backup/aside.py",
 )
 

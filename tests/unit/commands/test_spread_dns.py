@@ -4,9 +4,9 @@ import subprocess
 
 import pytest
 
-from sloth.phases.rolling.spread_dns import move_crowded_pod
+from sloth.phases.nodes.rolling.spread_dns import move_crowded_pod
 
-COVERS = ("sloth/phases/rolling/spread_dns.py",)
+COVERS = ("sloth/phases/nodes/rolling/spread_dns.py",)
 
 
 @pytest.mark.parametrize(

@@ -6,12 +6,12 @@ import pytest
 
 from sloth import registry
 from sloth.cluster import plan_action
-from sloth.cluster.rehearsal import dry_run_up
+from sloth.cluster.dry_run import dry_run_up
 from sloth.cluster.up_action import bring_up
 from sloth.runtime.spec import load
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/cluster/rehearsal.py",)
+COVERS = ("sloth/cluster/dry_run.py",)
 
 
 @pytest.mark.parametrize("is_new", [True, False])

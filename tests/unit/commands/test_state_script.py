@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 from sloth.model.step import Result
 from sloth.node_setup.state_copy import Caller, Head, parse_report
-from sloth.phases.stamp import FOLDER as STAMPS
+from sloth.phases.completion_marker import FOLDER as STAMPS
 from tests.unit.commands import toy_state
 
 COVERS = ("sloth/node_setup/state_copy.py", "sloth/node_setup/files/state-copy.sh")

@@ -9,7 +9,7 @@ from tests.unit.commands import restore_flow
 from tests.unit.commands.test_upgrade import READS
 
 COVERS = (
-    "sloth/operations/backup/phase_single_member.py",
+    "sloth/operations/backup/phase_quorum_check.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/etcd/quorum.py",
     "sloth/etcd/steps.py",

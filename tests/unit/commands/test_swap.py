@@ -11,10 +11,10 @@ from sloth.operations.nodes.action_add_remove import replace_nodes
 from tests.unit.commands.world import World
 
 COVERS = (
-    "sloth/phases/old_nodes.py",
-    "sloth/phases/successors.py",
-    "sloth/phases/no_room.py",
-    "sloth/phases/remove_nodes.py",
+    "sloth/phases/nodes/old_nodes.py",
+    "sloth/phases/nodes/await_replacements.py",
+    "sloth/phases/machines/remove_first_advice.py",
+    "sloth/phases/nodes/remove.py",
     "sloth/phases/leaving_nodes.py",
     "sloth/cluster/change",
     "sloth/cluster/remove_first.py",

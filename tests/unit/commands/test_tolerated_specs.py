@@ -12,7 +12,7 @@ from sloth.phases.plan import plan_node_changes
 from sloth.runtime.spec import load_files, state_of
 from tests.version_data import MINOR, NEXT
 
-COVERS = ("sloth/config/tolerated.py",)
+COVERS = ("sloth/config/tolerated_findings.py",)
 
 OIDC = {"oidc-client-id": "shop"}
 

@@ -7,7 +7,7 @@ from sloth.model.options import Options
 from sloth.operations.backup.action_create import create_backup
 from sloth.operations.backup.action_restore import restore_backup
 
-COVERS = ("sloth/operations/backup/action_create.py", "sloth/backup/places.py")
+COVERS = ("sloth/operations/backup/action_create.py", "sloth/backup/storage.py")
 
 
 @pytest.mark.parametrize(

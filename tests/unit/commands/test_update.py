@@ -21,9 +21,9 @@ from tests.unit.commands.toy_upgrade import _look
 COVERS = (
     "sloth/operations/nodes/update",
     "sloth/operations/nodes/command_update.py",
-    "sloth/phases/rolling",
-    "sloth/node_setup/updates.py",
-    "sloth/model/updates.py",
+    "sloth/phases/nodes/rolling",
+    "sloth/node_setup/os_updates.py",
+    "sloth/model/os_updates.py",
 )
 
 WORKERS = ["work-1", "work-2", "work-3"]

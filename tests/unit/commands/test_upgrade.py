@@ -27,8 +27,8 @@ from sloth.operations.mirror.actions import create_mirror
 from sloth.operations.nodes.action_list import list_nodes
 from sloth.operations.upgrade.actions import apply_upgrade, show_plan
 from sloth.operations.upgrade.flow import apply_phases
-from sloth.phases.rolling.batches import RolloutSettings, resolve_rollout_settings
-from sloth.phases.tools import Tools
+from sloth.phases.dependencies import Tools
+from sloth.phases.nodes.rolling.batches import RolloutSettings, resolve_rollout_settings
 from tests.answers import answer_questions
 from tests.fakes.state import MemoryState
 from tests.unit.commands.toy import ADMIN
@@ -36,7 +36,12 @@ from tests.unit.commands.toy_api import answered
 from tests.unit.commands.toy_upgrade import NEW, NODE, OLD, UpgradableToy
 from tests.unit.commands.upgrade_flow import world_at_old
 
-COVERS = ("sloth/operations/upgrade", "sloth/phases/rolling", "sloth/phases/upgrade_node.py", "sloth/cluster/versions.py")
+COVERS = (
+    "sloth/operations/upgrade",
+    "sloth/phases/nodes/rolling",
+    "sloth/phases/nodes/upgrade_node.py",
+    "sloth/cluster/node_versions.py",
+)
 
 
 @pytest.fixture

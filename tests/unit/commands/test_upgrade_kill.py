@@ -12,7 +12,7 @@ import pytest
 from tests.unit.commands import kill_flow, upgrade_flow
 from tests.unit.engine.kill_harness import killed_run, moments, whole_run
 
-COVERS = ("sloth/operations/upgrade", "sloth/phases/upgrade_node.py")
+COVERS = ("sloth/operations/upgrade", "sloth/phases/nodes/upgrade_node.py")
 
 pytestmark = [pytest.mark.filterwarnings("ignore:This process:DeprecationWarning"), pytest.mark.no_cover]
 PARTS = 3

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError, UsageError
-from sloth.model.missed import UPGRADE, add_missed_change
+from sloth.model.missed_changes import UPGRADE, add_missed_change
 from sloth.model.step import Put
 from sloth.operations.upgrade.actions import show_plan
 from sloth.runtime import runtime_patches

@@ -29,8 +29,8 @@ from sloth.model.secret import known_values
 from sloth.model.spec import ClusterSpec
 from sloth.operations.health.actions import show_status
 from sloth.operations.nodes.action_list import list_nodes
-from sloth.runtime.kept_version import choose_cluster_version
-from sloth.runtime.report import as_failure
+from sloth.runtime.error_report import as_failure
+from sloth.runtime.kubernetes_version import choose_cluster_version
 from sloth.runtime.spec import load_selected_spec
 from sloth.ssh.keys import generate_key_pair
 from sloth.testing import FakeMachines
@@ -44,19 +44,19 @@ COVERS = (
     "sloth/cluster/down_action.py",
     "sloth/cluster/plan_action.py",
     "sloth/cluster/login_phases.py",
-    "sloth/cluster/open_change.py",
+    "sloth/cluster/change_context.py",
     "sloth/cluster/change",
     "sloth/runtime/context.py",
-    "sloth/runtime/open_run.py",
-    "sloth/runtime/run_start.py",
+    "sloth/runtime/context_protocol.py",
+    "sloth/runtime/spec_preflight.py",
     "sloth/runtime/run_errors.py",
     "sloth/runtime/counting_transport.py",
     "sloth/runtime/machines.py",
     "sloth/runtime/logins.py",
-    "sloth/runtime/references.py",
-    "sloth/runtime/second_spec.py",
-    "sloth/phases/looks.py",
-    "sloth/phases/tools.py",
+    "sloth/runtime/required_secrets.py",
+    "sloth/runtime/spec_conflicts.py",
+    "sloth/phases/discovery.py",
+    "sloth/phases/dependencies.py",
     "sloth/model/cluster.py",
     "sloth/model/node.py",
     "sloth/model/record.py",

@@ -17,7 +17,7 @@ from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.mesh.layout import OWN, SHARED
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Wait
-from sloth.phases.stamp import FOLDER as STAMPS
+from sloth.phases.completion_marker import FOLDER as STAMPS
 from sloth.testing import FakeHost
 from tests.unit.commands import toy_maintenance, toy_nodes
 from tests.unit.health.views import SIGNS

@@ -5,7 +5,7 @@ import shutil
 import time
 
 from sloth.model.step import Result
-from sloth.phases.stamp import FOLDER as STAMPS
+from sloth.phases.completion_marker import FOLDER as STAMPS
 
 
 def folder_of(host):

@@ -8,18 +8,18 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from sloth import registry
-from sloth.catalogue import choice
+from sloth.addon_manager import selection
 from sloth.contracts.provider import Provider
 from sloth.errors import ConnectError
 from sloth.kube import threads
 from sloth.model.options import Options
 from sloth.node_setup import state_copy
 from sloth.runtime import api_transport
-from sloth.runtime.prompts import with_terminal_user
-from sloth.runtime.sync import node_lock
+from sloth.runtime.state_sync import node_lock
+from sloth.runtime.terminal_user import with_terminal_user
 from sloth.ssh import session as ssh
 from sloth.ssh.keys import fingerprint, strip_key_comment
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 from sloth.testing import FakeMachines
 from tests.unit.commands import toy_nodes, toy_state
 from tests.unit.commands.toy import Toy, ToyHost
@@ -160,10 +160,10 @@ class World:
         monkeypatch.setattr(StateFile, "save", save)
         monkeypatch.setattr(registry, "provider", lambda name: provider)
         monkeypatch.setattr(registry, "distribution", lambda name: toy)
-        monkeypatch.setattr(choice, "catalogue", list)  # no addon is on by default: they have images
-        needs = choice.SelectedAddon.needs  # toys run no pod, so an isolated application brings no BusyBox
-        monkeypatch.setattr(choice.SelectedAddon, "needs", lambda addon: [] if addon.spec.use else needs(addon))
-        monkeypatch.setattr("sloth.catalogue.choice._find_wait_image", lambda *_: "")
+        monkeypatch.setattr(selection, "catalogue", list)  # no addon is on by default: they have images
+        needs = selection.SelectedAddon.needs  # toys run no pod, so an isolated application brings no BusyBox
+        monkeypatch.setattr(selection.SelectedAddon, "needs", lambda addon: [] if addon.spec.use else needs(addon))
+        monkeypatch.setattr("sloth.addon_manager.selection._find_wait_image", lambda *_: "")
         monkeypatch.setattr("sloth.runtime.context.ensure_cloud_requirements", lambda _: None)  # toys also stand in for clouds
         monkeypatch.setattr("sloth.runtime.context.make_installer", lambda _: None)  # toys run no Python
         monkeypatch.setattr(ssh, "SshTransport", lambda: self)

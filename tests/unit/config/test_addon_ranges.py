@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.catalogue import folder
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import catalogue, load_addon
-from sloth.catalogue.notices import list_addon_warnings
+from sloth.addon_manager import definition
+from sloth.addon_manager.definition import catalogue, load_addon
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.config.default_addons import with_defaults
-from sloth.config.templates import list_spec_templates, render_starter_spec
+from sloth.config.starter_specs import list_spec_templates, render_starter_spec
 from sloth.errors import ConfigError
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -64,7 +64,7 @@ def test_an_addon_that_is_tied_to_a_minor_follows_to_every_listed_one(version):
 def test_a_known_break_is_refused_with_its_reason(monkeypatch):
     kured = load_addon("kured")
     broken = replace(kured.releases[0], broken_since="1.50", broken_reason="its API is gone")
-    monkeypatch.setattr(folder, "load_addon", lambda _: replace(kured, releases=(broken,)))
+    monkeypatch.setattr(definition, "load_addon", lambda _: replace(kured, releases=(broken,)))
     assert chosen(spec_with("kured"), "1.49")
     with pytest.raises(ConfigError) as caught:
         chosen(spec_with("kured"), "1.50")

@@ -4,7 +4,7 @@ import pytest
 
 from sloth.config.load import load
 from sloth.config.oidc_file import load_oidc
-from sloth.config.reader import parse_spec_file
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import ConfigError
 
 SPEC = """apiVersion: sloth.dev/v1

@@ -9,7 +9,7 @@ import yaml
 
 from sloth import registry
 from sloth.config.check import check_spec
-from sloth.config.tree import Mark, build_tree
+from sloth.config.yaml_tree import Mark, build_tree
 from sloth.contracts.cloud import Abilities
 from sloth.errors import ConfigError
 from tests.unit.clouds.toy import ToyCloud

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
 from sloth.config.load import load
+from sloth.dns.providers import load_provider
 from sloth.errors import ConfigError, ManyErrors, flat
 from sloth.model.artifact import Artifact, Delivery
-from sloth.names.providers import load_provider
 from sloth.runtime.git_files import refuse_new_references
 
-COVERS = ("sloth/names/providers.py", "sloth/runtime/git_files.py")
+COVERS = ("sloth/dns/providers.py", "sloth/runtime/git_files.py")
 
 KEY = {"env": "DNS_KEY"}
 RFC2136 = {"host": "192.0.2.53", "key_name": "sloth", "key_secret": KEY}

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.catalogue.notices import list_addon_warnings
-from sloth.cluster.commands import PLAN
+from sloth.addon_manager.spec_warnings import list_addon_warnings
+from sloth.cluster.command_requirements import PLAN
 from sloth.config.load import load, load_recorded_spec
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError
 from sloth.model.record import Record
 from sloth.phases.virtual_ip_check import CheckVirtualIp
@@ -20,7 +20,7 @@ from tests.unit.phases.test_virtual_ip import inspected
 
 COVERS = (
     "templates/specs",
-    "sloth/catalogue/address_pool.py",
+    "sloth/addon_manager/address_pool.py",
     "sloth/phases/virtual_ip_check.py",
     "sloth/runtime/addon_notices.py",
 )

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.config.check import check_spec
-from sloth.config.tree import Mark, build_tree
+from sloth.config.yaml_tree import Mark, build_tree
 from sloth.errors import ConfigError
 
 SOFT = {"evictionSoft": {"memory.available": "200Mi"}}

@@ -11,8 +11,8 @@ import pytest
 
 from sloth.config import load as module
 from sloth.config.load import load, load_recorded_spec
-from sloth.config.reader import MAX_BYTES
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
+from sloth.config.yaml_reader import MAX_BYTES
 from sloth.errors import ConfigError
 from sloth.model.spec import ArtifactsSpec, ClusterSpec, HostSpec, KubernetesSpec, MeshSpec, NetworkSpec, PoolSpec
 

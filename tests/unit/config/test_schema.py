@@ -6,7 +6,7 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from sloth.config.check import build_published_schema
-from sloth.config.tree import format_path, parse_path
+from sloth.config.yaml_tree import format_path, parse_path
 from sloth.errors import MachinesError
 
 POOL = """metadata: {name: demo}

@@ -11,7 +11,7 @@ from sloth import registry
 from sloth.config.load import load
 from sloth.errors import ConfigError, ManyErrors, flat
 from sloth.mesh.tailscale import release
-from sloth.mesh.tailscale.host import build_required_policy
+from sloth.mesh.tailscale.node_steps import build_required_policy
 from sloth.runtime.artifacts import _list_version_needs
 
 COVERS = ("sloth/mesh/tailscale/release.py",)

@@ -9,8 +9,8 @@ import pytest
 from sloth import registry
 from sloth.errors import SlothError
 from sloth.model.options import Options
-from sloth.operations.conformance import actions, images, runner
-from sloth.operations.conformance.recipes import RECIPES, require_recipe
+from sloth.operations.conformance import actions, images, suite_pod
+from sloth.operations.conformance.build_recipes import RECIPES, require_recipe
 from sloth.operations.conformance.results import parse_junit_report, write_result_files
 from sloth.operations.conformance.settings import Settings, choose_settings, strip_version_suffix
 
@@ -85,7 +85,7 @@ def test_readme_says_what_keeps_a_run_from_a_certification(tmp_path):
 
 
 def test_expression_of_the_user_reaches_the_suite_as_typed():
-    [container] = runner._build_pod(Settings(focus="$(HOME)|end$"), "image", [])["spec"]["containers"]
+    [container] = suite_pod._build_pod(Settings(focus="$(HOME)|end$"), "image", [])["spec"]["containers"]
     assert {"name": "FOCUS", "value": "$$(HOME)|end$$"} in container["env"]
 
 

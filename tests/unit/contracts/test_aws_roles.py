@@ -15,12 +15,12 @@ from sloth.contracts import aws_roles
 from sloth.model.options import Options
 from sloth.model.user import PROCESS, User
 from sloth.object_store import client as store
-from sloth.object_store.engine_login import keep_shell_login
+from sloth.object_store.pulumi_login import keep_shell_login
 from sloth.object_store.url import parse_url
-from sloth.runtime.prompts import with_terminal_user
+from sloth.runtime.terminal_user import with_terminal_user
 from tests.providers.aws_logins import CODE, KEY, OWN_KEY, prepare, serve
 
-COVERS = ("sloth/object_store/engine_login.py",)
+COVERS = ("sloth/object_store/pulumi_login.py",)
 
 
 @pytest.fixture(autouse=True)

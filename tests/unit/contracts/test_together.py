@@ -4,7 +4,7 @@ import threading
 
 import pytest
 
-from sloth.contracts.parallel import WIDTH, answers, one, together
+from sloth.contracts.parallel_queries import WIDTH, answers, one, together
 
 
 def test_answers_come_in_the_order_of_the_questions():

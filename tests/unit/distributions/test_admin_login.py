@@ -8,14 +8,14 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from cryptography import x509
 
-from sloth.certificates.admin_login import issue_admin_kubeconfig
+from sloth.certificates.admin_certificate import issue_admin_kubeconfig
 from sloth.contracts.api import expires_within, with_expiry
 from sloth.model.secret import Secret
 from sloth.model.step import Result
-from sloth.operations.certificates.authority import create_ca
+from sloth.operations.certificates.generate_keys import create_ca
 from sloth.runtime.api_transport import renew_if_expired
 
-COVERS = ("sloth/certificates/admin_login.py", "sloth/contracts/api.py")
+COVERS = ("sloth/certificates/admin_certificate.py", "sloth/contracts/api.py")
 
 
 @pytest.mark.needs("openssl")

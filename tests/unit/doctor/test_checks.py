@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from sloth.operations.doctor import host, kernel, tools
-from sloth.operations.doctor import look as doctor
+from sloth.operations.doctor import checks as doctor
+from sloth.operations.doctor import host_checks, kernel_checks, tool_checks
+from sloth.operations.doctor.checks import Context, Finding
 from sloth.operations.doctor.finding import Membership
-from sloth.operations.doctor.look import Context, Finding
 
 DEBIAN = 'ID=ubuntu\nID_LIKE="debian"\n'
 
@@ -114,7 +114,8 @@ def test_a_machine_that_tells_nothing_gets_no_tick(tmp_path: Path, platform: str
 def test_only_what_docker_has_shown_counts_as_checked(tmp_path: Path, response: tuple[int, str], expected: dict) -> None:
     context = machine(tmp_path, commands={"docker version": response, "docker info": response})
     found = [
-        check(context).as_dict() for check in (tools.check_docker_running, tools.check_docker_socket, tools.check_docker_kind)
+        check(context).as_dict()
+        for check in (tool_checks.check_docker_running, tool_checks.check_docker_socket, tool_checks.check_docker_kind)
     ]
     assert {each["id"]: each["ok"] for each in found if each["checked"]} == expected
     assert all(each["ok"] for each in found if not each["checked"])  # so they change neither the exit code nor the fixes
@@ -127,13 +128,13 @@ def test_without_local_nodes_docker_is_nobodys_business(tmp_path: Path) -> None:
 
 def test_elsewhere_the_kernel_is_dockers_own(tmp_path: Path) -> None:
     context = machine(tmp_path, platform="darwin")
-    assert [(each.ok, each.checked) for each in kernel.check_kernel(context)] == [(True, False)] * 5
-    assert tools.check_docker_running(context).hint == "start Docker Desktop, OrbStack or Colima"
+    assert [(each.ok, each.checked) for each in kernel_checks.check_kernel(context)] == [(True, False)] * 5
+    assert tool_checks.check_docker_running(context).hint == "start Docker Desktop, OrbStack or Colima"
     assert not context.debian
 
 
 def test_br_netfilter_may_be_unloaded_if_it_is_installed(tmp_path: Path) -> None:
-    finding = kernel.check_bridge_netfilter(
+    finding = kernel_checks.check_bridge_netfilter(
         machine(tmp_path, commands={"modinfo br_netfilter": (0, "filename: br_netfilter.ko")})
     )
     assert finding.ok and "sloth loads it" in finding.detail
@@ -142,15 +143,15 @@ def test_br_netfilter_may_be_unloaded_if_it_is_installed(tmp_path: Path) -> None
 def test_a_refused_user_without_a_name_is_told_the_option_of_docker_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("getpass.getuser", lambda: {}["uid"])
     text = "permission denied while trying to connect to the Docker daemon socket"
-    finding = tools.check_docker_socket(machine(tmp_path, commands={"docker version": (1, text)}))
+    finding = tool_checks.check_docker_socket(machine(tmp_path, commands={"docker version": (1, text)}))
     assert not finding.ok and not finding.commands and "--group-add" in finding.hint
 
 
 def test_a_refused_user_is_not_a_stopped_engine(tmp_path: Path) -> None:
     text = "Got\npermission denied while trying to connect to the Docker daemon socket"
     context = machine(tmp_path, commands={"docker version": (1, text)})
-    assert tools.check_docker_running(context).ok
-    finding = tools.check_docker_socket(context)
+    assert tool_checks.check_docker_running(context).ok
+    finding = tool_checks.check_docker_socket(context)
     assert not finding.ok and finding.commands[0][:3] == ("usermod", "-aG", "docker")
 
 
@@ -170,31 +171,31 @@ def test_go_is_wanted_where_releases_cannot_be_reached(
     put(tmp_path, "etc/os-release", DEBIAN)
     commands = {"go env": (0, version), "apt-cache policy": (0, policy)}
     context = machine(tmp_path, commands=commands, programs=("go",) if version else (), online=online)
-    finding = tools.check_go(context)
+    finding = tool_checks.check_go(context)
     assert (finding.ok, finding.packages) == (ok, packages)
 
 
 def test_a_registry_or_mmdebstrap_is_enough(tmp_path: Path) -> None:
-    assert tools.check_base_image(machine(tmp_path, online=True)).ok
-    assert tools.check_base_image(machine(tmp_path, programs=("mmdebstrap",))).ok
-    assert "uidmap" not in tools.check_base_image(machine(tmp_path, uid=0)).packages
-    assert "uidmap" in tools.check_base_image(machine(tmp_path, uid=1000)).packages
+    assert tool_checks.check_base_image(machine(tmp_path, online=True)).ok
+    assert tool_checks.check_base_image(machine(tmp_path, programs=("mmdebstrap",))).ok
+    assert "uidmap" not in tool_checks.check_base_image(machine(tmp_path, uid=0)).packages
+    assert "uidmap" in tool_checks.check_base_image(machine(tmp_path, uid=1000)).packages
 
 
 @pytest.mark.parametrize(("mode", "ok"), [(0o700, True), (0o750, False), (0o600, False)])
 def test_the_data_directory_is_private(tmp_path: Path, mode: int, ok: bool) -> None:
     (tmp_path / "data").mkdir()
     (tmp_path / "data").chmod(mode)
-    assert host.data_dir(machine(tmp_path)).ok is ok
-    other = host.data_dir(machine(tmp_path, uid=os.geteuid() + 1))
+    assert host_checks.data_dir(machine(tmp_path)).ok is ok
+    other = host_checks.data_dir(machine(tmp_path, uid=os.geteuid() + 1))
     assert not other.ok and not other.fix and "SLOTH_DATA_DIR" in other.hint
 
 
 def test_a_data_directory_whose_disk_is_missing_is_not_a_new_one(tmp_path: Path) -> None:
     context = machine(tmp_path)
-    assert not context.data_dir.exists() and host.data_dir(context).ok
+    assert not context.data_dir.exists() and host_checks.data_dir(context).ok
     context.data_dir.symlink_to(tmp_path / "disk")
-    found = host.data_dir(context)
+    found = host_checks.data_dir(context)
     assert not found.ok and found.hint == f"ls -ld {context.data_dir}"
 
 
@@ -203,14 +204,14 @@ def test_little_disk_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     from types import SimpleNamespace
 
     monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=5 << 30))
-    assert not host.check_disk(machine(tmp_path)).ok
-    assert host.check_disk(machine(tmp_path, providers=("ssh",))).ok
+    assert not host_checks.check_disk(machine(tmp_path)).ok
+    assert host_checks.check_disk(machine(tmp_path, providers=("ssh",))).ok
 
 
 def test_what_cannot_be_told_is_not_called_bad(tmp_path: Path) -> None:
     context = machine(tmp_path)
-    assert host.check_memory(context).ok and host.check_clock(context).ok
-    assert "cannot be determined" in host.check_memory(context).detail
+    assert host_checks.check_memory(context).ok and host_checks.check_clock(context).ok
+    assert "cannot be determined" in host_checks.check_memory(context).detail
 
 
 def test_the_real_machine_can_be_asked(tmp_path: Path) -> None:
@@ -237,16 +238,16 @@ def test_a_docker_client_without_an_engine_gets_the_engine_installed(tmp_path: P
     put(tmp_path, "etc/os-release", DEBIAN)
     put(tmp_path, "etc/ssl/certs/ca-certificates.crt")
     silent = {"docker version": (1, "Cannot connect to the Docker daemon")}
-    alone = tools.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",)))
+    alone = tool_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",)))
     assert (alone.ok, alone.packages, alone.engine) == (False, ("docker.io",), True)
     assert alone.hint == "apt-get install docker.io"
-    both = tools.check_docker_running(machine(tmp_path, commands=silent, programs=("docker", "dockerd")))
+    both = tool_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker", "dockerd")))
     assert (both.packages, both.hint) == ((), "dockerd")
     monkeypatch.setenv("DOCKER_HOST", "tcp://192.0.2.1:2376")  # another machine's engine: one of our own would not help
-    assert tools.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",))).packages == ()
+    assert tool_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",))).packages == ()
 
 
 def test_a_spec_with_a_mirror_needs_neither_go_nor_the_release_server(tmp_path: Path) -> None:
     loaded = SimpleNamespace(spec=SimpleNamespace(artifacts=SimpleNamespace(mirror="https://mirror.test", source="auto")))
-    found = tools.check_go(machine(tmp_path, loaded=loaded))
+    found = tool_checks.check_go(machine(tmp_path, loaded=loaded))
     assert (found.ok, found.checked) == (True, False)

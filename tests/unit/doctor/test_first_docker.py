@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.operations.doctor import fixes, tools
+from sloth.operations.doctor import fixes, tool_checks
+from sloth.operations.doctor.checks import Context, Finding, apply_fixes
 from sloth.operations.doctor.finding import Membership
-from sloth.operations.doctor.look import Context, Finding, apply_fixes
 
 # Package -> programs, from `dpkg-deb --contents` of Debian's packages. Ubuntu's are laid out like Debian 12's.
 DEBIAN_12 = {"docker.io": {"docker", "dockerd"}, "ca-certificates": set()}
@@ -58,7 +58,10 @@ class NewMachine(Context):
             self.state.add("running" if self.systemd else "starting")  # the init script does not wait
 
     def examine(self) -> list[Finding]:
-        findings = [check(self) for check in (tools.check_docker_cli, tools.check_docker_running, tools.check_docker_socket)]
+        findings = [
+            check(self)
+            for check in (tool_checks.check_docker_cli, tool_checks.check_docker_running, tool_checks.check_docker_socket)
+        ]
         if "starting" in self.state:
             self.state.add("running")
         return findings
@@ -115,7 +118,7 @@ def test_fixes_without_effect_run_once(new_machine, monkeypatch):
 
 def test_another_machines_engine_needs_only_the_command(new_machine, monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", "ssh://builder.example")
-    assert tools.check_docker_cli(new_machine(DEBIAN_13, ["lists"])).packages == ("docker-cli",)
+    assert tool_checks.check_docker_cli(new_machine(DEBIAN_13, ["lists"])).packages == ("docker-cli",)
 
 
 @pytest.mark.parametrize("present", [["lists"], ["docker", "dockerd"]])

@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.operations.doctor import engine, host
+from sloth.operations.doctor import docker, host_checks
+from sloth.operations.doctor.checks import Context, Finding, apply_fixes, plan_fixes, start_docker, stop_engine
 from sloth.operations.doctor.fixes import run_command
-from sloth.operations.doctor.look import Context, Finding, apply_fixes, plan_fixes, start_docker, stop_engine
 
 
 def context(root: Path, *, uid: int = 0, system: str = "ID=debian\n", systemd: bool = False) -> Context:
@@ -109,7 +109,7 @@ def test_no_means_nothing(tmp_path: Path) -> None:
 
 def test_the_engine_is_started_by_a_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     seen: list[Path] = []
-    monkeypatch.setattr(engine, "start_docker", seen.append)
+    monkeypatch.setattr(docker, "start_docker", seen.append)
     apply_fixes(lambda: [ENGINE], tmp_path, context=context(tmp_path), say=lambda _: None, ask=lambda _: True)
     assert seen == [tmp_path]
 
@@ -153,7 +153,7 @@ def test_what_the_fix_makes_passes_the_check(tmp_path: Path, fake: list[str], um
     finally:
         os.umask(before)
     assert stop_engine(data)
-    assert host.data_dir(replace(context(tmp_path, uid=os.geteuid()), data_dir=data)).ok
+    assert host_checks.data_dir(replace(context(tmp_path, uid=os.geteuid()), data_dir=data)).ok
 
 
 def test_a_stranger_with_the_same_pid_is_left_alone(tmp_path: Path) -> None:
@@ -208,8 +208,8 @@ def test_no_dockerd(tmp_path: Path) -> None:
 
 def test_answers_is_what_docker_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert not engine.is_docker_running()
+    assert not docker.is_docker_running()
     for status, answer in ((0, True), (1, False)):
         (tmp_path / "docker").write_text(f"#!/bin/sh\nexit {status}\n", "utf-8")
         (tmp_path / "docker").chmod(0o755)
-        assert engine.is_docker_running() is answer
+        assert docker.is_docker_running() is answer

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.journal import Journal, find_interrupted_run
+from sloth.engine.operation_log import Journal, find_interrupted_run
 from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
 from sloth.model.cluster import Cluster

@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from sloth.engine.bus import EventBus
+from sloth.engine.event_bus import EventBus
 from sloth.model.event import Event
 from sloth.model.secret import Secret
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from sloth.engine.drive import Sessions, run_script
-from sloth.engine.journal import Journal, read_operation_log
+from sloth.engine.operation_log import Journal, read_operation_log
+from sloth.engine.script_runner import Sessions, run_script
 from sloth.engine.stop import Stop
 from sloth.errors import ConnectError, InternalError, Interrupted, StepError
 from sloth.model.event import Event

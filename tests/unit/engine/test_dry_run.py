@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import (
+from sloth.engine.dry_run import (
     DryRunAdapters,
     DryRunMachines,
     DryRunSession,
@@ -22,8 +22,8 @@ from sloth.engine.rehearse import (
 from sloth.engine.runner import run_phases
 from sloth.errors import ConnectError
 from sloth.model.cluster import Cluster
+from sloth.model.dns_records import NamePlan
 from sloth.model.event import Event
-from sloth.model.names import NamePlan
 from sloth.model.node import Login
 from sloth.model.plan import Action, MachineChange, MachineRequest, Plan
 from sloth.model.record import Record

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from sloth.engine.fan_out import fan_out
-from sloth.engine.journal import find_interrupted_run, read_operation_log
+from sloth.engine.operation_log import find_interrupted_run, read_operation_log
 from sloth.engine.stop import Stop
 from sloth.errors import Interrupted
 from tests.fakes.state import MemoryState

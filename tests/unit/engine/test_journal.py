@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.engine import journal as module
-from sloth.engine.journal import Journal, NullOperationLog, find_interrupted_run, read_operation_log
+from sloth.engine import operation_log as module
+from sloth.engine.operation_log import Journal, NullOperationLog, find_interrupted_run, read_operation_log
 from sloth.errors import StateError
 from sloth.model.secret import Secret
 

@@ -12,7 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.engine.journal import read_operation_log
+from sloth.engine.operation_log import read_operation_log
 from sloth.runtime.earlier_runs import resume_journal
 from tests.unit.engine import kill_harness, small_flow
 

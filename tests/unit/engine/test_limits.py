@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from sloth.engine import shell
-from sloth.engine.drive import run_script
-from sloth.engine.journal import NullOperationLog
+from sloth.engine.operation_log import NullOperationLog
+from sloth.engine.script_runner import run_script
 from sloth.errors import StepError, TooSlow
-from sloth.model.limits import VARIABLE
 from sloth.model.step import Ask, Do, Step, Wait, script_from_steps
+from sloth.model.timeout_factor import VARIABLE
 from tests.unit.engine.shells import execute
 
-COVERS = ("sloth/model/limits.py",)
+COVERS = ("sloth/model/timeout_factor.py",)
 
 
 @pytest.fixture(autouse=True)

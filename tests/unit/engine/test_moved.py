@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from sloth.engine.moved import describe_changes
+from sloth.engine.outdated_plan import describe_changes
 from sloth.engine.plan_data import serialize_plan
 from sloth.model.plan import SavedPlan
 from sloth.model.up_plan import UpPlan

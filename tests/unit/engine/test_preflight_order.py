@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_dry_run
+from sloth.engine.dry_run import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.errors import MachinesError
 from sloth.model.cluster import Cluster

@@ -11,18 +11,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.engine import bus, runner
+from sloth.engine import event_bus, runner
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_dry_run
+from sloth.engine.dry_run import wrap_for_dry_run
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.event import BatchListener, Event
 from sloth.model.facts import Facts
 from sloth.model.node import Login
 from sloth.model.secret import Secret, list_forms
 from sloth.model.step import Ask, Do, Put, Upload, Wait
-from sloth.phases import stamp
+from sloth.phases import completion_marker
 from sloth.phases.connect import Connect
-from sloth.phases.mesh import Mesh
+from sloth.phases.mesh.configure import Mesh
 from sloth.terminal import json_view
 from tests.fakes.state import MemoryState
 from tests.unit.phases.driving import cluster, node
@@ -45,24 +45,26 @@ STEPS = st.one_of(
 def test_digest_is_that_of_stamps_on_running_nodes(steps):
     lines = []
     for step in steps:
-        content = {field.name: getattr(step, field.name) for field in fields(step) if field.name not in stamp._IGNORED_FIELDS}
-        lines.append(json.dumps([type(step).__name__, content], sort_keys=True, default=stamp._to_json_value))
-    assert stamp.digest_steps(steps) == hashlib.sha256("\n".join(lines).encode()).hexdigest()[:32]
+        content = {
+            field.name: getattr(step, field.name) for field in fields(step) if field.name not in completion_marker._IGNORED_FIELDS
+        }
+        lines.append(json.dumps([type(step).__name__, content], sort_keys=True, default=completion_marker._to_json_value))
+    assert completion_marker.digest_steps(steps) == hashlib.sha256("\n".join(lines).encode()).hexdigest()[:32]
 
 
 def test_equal_steps_are_encoded_once_and_secrets_are_not_kept():
-    stamp._encode_cached.cache_clear()
+    completion_marker._encode_cached.cache_clear()
     for number in range(50):
         secret = Secret(str(number))
-        stamp.digest_steps(
+        completion_marker.digest_steps(
             [Put(path="/a", content="a"), Put(path="/b", content=secret), Do(title="c", run="c", env={"C": secret})]
         )
-    assert stamp._encode_cached.cache_info().misses == 1
+    assert completion_marker._encode_cached.cache_info().misses == 1
 
 
 def test_node_without_a_stamp_costs_no_digest(monkeypatch):
-    monkeypatch.setattr(stamp, "digest_steps", None)
-    assert not stamp.is_stamped(Facts(), "prepare", [])
+    monkeypatch.setattr(completion_marker, "digest_steps", None)
+    assert not completion_marker.is_stamped(Facts(), "prepare", [])
 
 
 def test_nodes_share_a_view_only_with_the_same_version_and_architecture():
@@ -107,7 +109,7 @@ class SlowListener(BatchListener):
 
 def test_waiting_events_are_masked_together_with_the_newest_secrets():
     listener, event = SlowListener(), Event(kind="note", title="learned later")
-    with mock.patch.object(bus, "redact", wraps=bus.redact) as redact, bus.EventBus([listener]) as events:
+    with mock.patch.object(event_bus, "redact", wraps=event_bus.redact) as redact, event_bus.EventBus([listener]) as events:
         events.emit(event)
         assert listener.busy.wait(60)
         Secret(event.title)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.journal import Journal, read_operation_log
+from sloth.engine.operation_log import Journal, read_operation_log
 from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
 from sloth.errors import ConnectError, InternalError, Interrupted, ManyErrors, StateError, StepError

@@ -45,7 +45,7 @@ def create_world(tmp_path, monkeypatch):
 
 
 async def heal(world, kube, monkeypatch, **settings):
-    monkeypatch.setattr("sloth.fleet.sources.connect_to_record", lambda _: kube.connection)
+    monkeypatch.setattr("sloth.fleet.cluster_sources.connect_to_record", lambda _: kube.connection)
     async with ClusterManager(Options(state_dir=world.options.state_dir)) as manager:
         remedies = await (await manager.agent("demo")).self_heal(**settings)
         assert all(json.dumps(asdict(each)) and each.finding.severity.word != "healthy" for each in remedies)

@@ -9,8 +9,8 @@ import urllib.request
 import pytest
 
 from sloth.analytics.capacity import simulate_node_failure
-from sloth.analytics.snapshot import build_snapshot
-from sloth.demo import pods, programs, simulation
+from sloth.analytics.cluster_snapshot import build_snapshot
+from sloth.demo import container_logs, pods, simulation
 from sloth.demo.server import DemoKube
 from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
@@ -129,7 +129,7 @@ def test_mistakes_are_refused_or_stop_nothing(demo):
 
 
 def test_memory_is_bounded_while_metrics_move(demo, monkeypatch):
-    for module, name in ((simulation, "KEPT_EVENTS"), (simulation, "KEPT_CHANGES"), (programs, "KEPT_LINES")):
+    for module, name in ((simulation, "KEPT_EVENTS"), (simulation, "KEPT_CHANGES"), (container_logs, "KEPT_LINES")):
         monkeypatch.setattr(module, name, 20)
     cluster, before = demo.cluster, demo.client.get("nodes.metrics.k8s.io", "worker-1")["usage"]
     demo.wait(600)
@@ -138,7 +138,7 @@ def test_memory_is_bounded_while_metrics_move(demo, monkeypatch):
     demo.wait(1200)
     cluster.past = None
     for _ in range(400):
-        programs.write_traffic_logs(cluster)
+        container_logs.write_traffic_logs(cluster)
     for number in range(50):
         demo.client.patch("configmaps", "settings", {"data": {"number": str(number)}}, "shop")
     simulation.reconcile(cluster)

@@ -10,7 +10,7 @@ from functools import partial
 import pytest
 
 from sloth.errors import SlothError, UsageError
-from sloth.fleet import Actor, ClusterManager, sources
+from sloth.fleet import Actor, ClusterManager, cluster_sources
 from sloth.kube import AsyncClient, Connection, Impersonation
 from sloth.kube.in_cluster import in_cluster
 from sloth.runtime.clusters import Fleet
@@ -51,7 +51,7 @@ async def test_all_sources_are_listed_and_reachable(options, config, kube, tmp_p
     for name, text in {"token": TOKEN, "ca.crt": ""}.items():
         (tmp_path / name).write_text(text)
     pod = {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": "1"}
-    monkeypatch.setattr(sources, "in_cluster", lambda: replace(in_cluster(pod, tmp_path), server=kube.url))
+    monkeypatch.setattr(cluster_sources, "in_cluster", lambda: replace(in_cluster(pod, tmp_path), server=kube.url))
     async with ClusterManager(options) as manager:
         manager.register("test", kube.connection)
         await manager.store("kept", kube.connection)
@@ -93,8 +93,8 @@ async def test_broken_kubeconfig_and_unreadable_record_hide_nothing(options, con
 
 @in_loop
 async def test_sources_are_read_once_but_a_new_name_is_found(options, config, kube, monkeypatch):
-    reads, read = [], sources.kubeconfig.load
-    monkeypatch.setattr(sources.kubeconfig, "load", lambda: reads.append(1) or read())
+    reads, read = [], cluster_sources.kubeconfig.load
+    monkeypatch.setattr(cluster_sources.kubeconfig, "load", lambda: reads.append(1) or read())
     manager = ClusterManager(options, refresh=3600)
     assert await asyncio.gather(*(manager.list() for _ in range(20))) == [[]] * 20
     assert len(reads) == 1

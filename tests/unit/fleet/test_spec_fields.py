@@ -3,12 +3,12 @@
 import pytest
 import yaml
 
-from sloth.config.assemble import resolve_ref
 from sloth.config.check import build_published_schema
 from sloth.config.merge import merge
-from sloth.config.reader import parse_spec_file
+from sloth.config.schema_assembly import resolve_ref
+from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import UsageError
-from sloth.fleet.plans.spec_fields import (
+from sloth.fleet.plans.spec_permissions import (
     OPEN,
     can_change_field,
     check_edit_permissions,
@@ -17,7 +17,7 @@ from sloth.fleet.plans.spec_fields import (
 )
 from sloth.model.change import EditSpec
 
-COVERS = ("sloth/fleet/plans/spec_fields.py", "sloth/config/schema", "sloth/config/merge.py")
+COVERS = ("sloth/fleet/plans/spec_permissions.py", "sloth/config/schema", "sloth/config/merge.py")
 
 SPEC = b"""
 metadata: {name: demo}

@@ -12,8 +12,8 @@ from sloth.cluster.spec_file import write_spec_files
 from sloth.config.load import load
 from sloth.errors import ConfigError, SlothError
 from sloth.fleet.actor import OWNER
-from sloth.fleet.plans.rehearsals import dry_run_operation
-from sloth.fleet.plans.spec_text import list_diff_lines, prepare_edit, read_files_for_editor
+from sloth.fleet.plans.dry_runs import dry_run_operation
+from sloth.fleet.plans.spec_editor import list_diff_lines, prepare_edit, read_files_for_editor
 from sloth.fleet.spec_source import find_spec
 from sloth.model.change import EditSpec
 from sloth.model.options import Options

@@ -8,7 +8,7 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.fleet.plans import commands
-from sloth.fleet.plans.part import Command
+from sloth.fleet.plans.planned_change import Command
 from sloth.model.options import Options
 
 ERROR = ConnectError("connect/unreachable", "work-1 does not respond", where="work-1", hint="sloth up")

@@ -11,11 +11,11 @@ from msgspec.structs import replace as replace_fields
 
 from sloth.errors import UsageError
 from sloth.fleet.actor import Actor
-from sloth.fleet.plans import approve, propose, rehearsals
-from sloth.fleet.plans.part import Command, Part
+from sloth.fleet.cluster_sources import ClusterInfo
+from sloth.fleet.plans import approve, dry_runs, propose
+from sloth.fleet.plans.planned_change import Command, Part
 from sloth.fleet.plans.store import PlanStore
 from sloth.fleet.scope import Scope
-from sloth.fleet.sources import ClusterInfo
 from sloth.fleet.spec_source import Source
 from sloth.kube import ApiError
 from sloth.model.change import DeleteObject, Mend, RunOperation
@@ -179,7 +179,7 @@ def test_interruption_allows_nothing_else(world, name, marks):
 
 
 def test_interrupted_edit_is_refused_if_the_spec_has_other_edits(world, monkeypatch):
-    monkeypatch.setattr(rehearsals, "find_resume_command", AsyncMock(return_value=None))
+    monkeypatch.setattr(dry_runs, "find_resume_command", AsyncMock(return_value=None))
     world.edit_file(at_work=True, command=Command(words=["up"], spec_after="approved"))
     world.move("web", marks=[])
     world.assert_refused("assistant/stale-plan")
@@ -187,7 +187,7 @@ def test_interrupted_edit_is_refused_if_the_spec_has_other_edits(world, monkeypa
 
 def test_interrupted_command_is_continued_and_not_begun_again(world, monkeypatch):
     rest = Command(words=["up"])
-    monkeypatch.setattr(rehearsals, "find_resume_command", AsyncMock(return_value=rest))
+    monkeypatch.setattr(dry_runs, "find_resume_command", AsyncMock(return_value=rest))
     monkeypatch.setattr(approve, "run_sloth_command", AsyncMock(return_value={"kind": "Nodes"}))
     world.edit_file(at_work=True, command=Command(words=["nodes", "add"]))
     world.approve()
@@ -199,10 +199,10 @@ def test_interrupted_command_is_continued_and_not_begun_again(world, monkeypatch
 def test_addon_gets_consent_only_for_losses_that_its_plan_shows(world, monkeypatch, tmp_path, needs, options):
     losses = [{"addon": "db", "text": "data goes", "needs": need} for need in needs]
     envelope = {"kind": "AddonsPlan", "data": {"changes": [], "not_compared": [], "losses": losses}}
-    monkeypatch.setattr(rehearsals, "run_sloth_command", AsyncMock(return_value=envelope))
-    monkeypatch.setattr(rehearsals, "open_spec_source", lambda *_: Source(Record(cluster="shop")))
+    monkeypatch.setattr(dry_runs, "run_sloth_command", AsyncMock(return_value=envelope))
+    monkeypatch.setattr(dry_runs, "open_spec_source", lambda *_: Source(Record(cluster="shop")))
     part = asyncio.run(
-        rehearsals.dry_run_operation(world.scope, RunOperation(verb="addons-install", values={"name": "db"}), tmp_path)
+        dry_runs.dry_run_operation(world.scope, RunOperation(verb="addons-install", values={"name": "db"}), tmp_path)
     )
     assert part.command.words == ["addons", "add", *options, "--", "db"]
     assert is_unlisted_loss("data goes", part.command.shown_losses) == (not losses)

@@ -6,11 +6,11 @@ import pytest
 
 from sloth.errors import KubernetesError
 from sloth.model.phase import Api
-from sloth.phases.crossplane_guard import CrossplaneGuard
+from sloth.phases.addons.crossplane_guard import CrossplaneGuard
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Player, cluster
 
-COVERS = ("sloth/phases/crossplane_guard.py",)
+COVERS = ("sloth/phases/addons/crossplane_guard.py",)
 
 
 def guard(answer):

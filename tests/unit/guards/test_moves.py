@@ -9,11 +9,15 @@ from sloth.model.phase import Api, Each, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.step import Result
 from sloth.model.volume import HOSTNAME, PROVISIONED_BY, build_local_volume_fields, parse_persistent_volume
-from sloth.phases.claims.objects import Objects
-from sloth.phases.claims.receivers import PlanMoves
+from sloth.phases.volumes.migration.move_plan import PlanMoves
+from sloth.phases.volumes.migration.objects import Objects
 from tests.unit.phases.orders import Player, cluster
 
-COVERS = ("sloth/phases/claims/receivers.py", "sloth/phases/claims/objects.py", "sloth/phases/claims/placement.py")
+COVERS = (
+    "sloth/phases/volumes/migration/move_plan.py",
+    "sloth/phases/volumes/migration/objects.py",
+    "sloth/phases/volumes/migration/placement.py",
+)
 
 MEMBERS = ("cp-1", "work-1", "work-2", "work-3")
 CLUSTER = cluster(*MEMBERS, "work-4", joined=MEMBERS)

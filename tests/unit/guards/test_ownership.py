@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.managed.cloud import FindCluster, require_recorded_cluster
+from sloth.managed.cluster_phases import FindCluster, require_recorded_cluster
 from sloth.managed.layout import Layout
 from sloth.model.cluster import Cluster
-from sloth.model.identity import get_cluster_id
+from sloth.model.cluster_id import get_cluster_id
 from sloth.model.managed import Seen, SeenCluster
 from sloth.model.phase import AtService
 from sloth.model.plan import Plan
@@ -17,7 +17,7 @@ from sloth.model.spec import ClusterSpec, KubernetesSpec, PoolSpec
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Player
 
-COVERS = ("sloth/managed/cloud.py", "sloth/managed/layout.py", "sloth/model/identity.py", "sloth/model/managed.py")
+COVERS = ("sloth/managed/cluster_phases.py", "sloth/managed/layout.py", "sloth/model/cluster_id.py", "sloth/model/managed.py")
 
 RUNNING = Seen(cluster=SeenCluster(version="1.36"), account="111")
 LAYOUT = Layout(version="1.36", addons_version="1.36", account="111")

@@ -15,7 +15,7 @@ from sloth.model.volume import Volume, create_stray_volume
 from tests.unit.guards.refusal import refused
 from tests.unit.guards.test_volumes import CLUSTER, World
 
-COVERS = ("sloth/phases/pool_volumes.py", "sloth/cluster/volume_loss.py", "sloth/model/volume.py")
+COVERS = ("sloth/phases/volumes/pool_volumes.py", "sloth/cluster/volume_loss.py", "sloth/model/volume.py")
 
 VOLUMES = [{"name": "data", "size": "50Gi", "mount": "/srv/data"}, {"name": "pods", "size": "10Gi", "mount": "/var/lib/kubelet"}]
 RECORD = CLUSTER.record.with_placements("toy", {"work-1": {"volumes": VOLUMES}, "work-2": {"volumes": VOLUMES}})

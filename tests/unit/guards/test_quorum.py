@@ -5,12 +5,12 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.model.phase import Say
-from sloth.phases.quorum import guard_restart
+from sloth.phases.kubernetes.quorum import guard_restart
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/phases/quorum.py", "sloth/etcd/quorum.py")
+COVERS = ("sloth/phases/kubernetes/quorum.py", "sloth/etcd/quorum.py")
 
 
 def restart_first(states):

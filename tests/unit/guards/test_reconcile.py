@@ -18,7 +18,7 @@ from sloth.model.options import Options
 from sloth.model.plan import MachineChange
 from sloth.model.up_plan import ManagedPlan, UpPlan
 from sloth.model.volume import Volume
-from sloth.operations.reconcile import actions, check
+from sloth.operations.reconcile import actions, manifest_checks
 from sloth.operations.reconcile.preview import ObjectPreview, list_spec_risks
 from tests.unit.guards.refusal import refused
 
@@ -69,11 +69,13 @@ def test_spec_waits_if_it_destroys_something(fields, waits):
 )
 def test_manifest_stops_the_spec_unless_that_may_be_its_fix(monkeypatch, error, fields, stops):
     compare = Mock(side_effect=error)
-    monkeypatch.setattr(check, "compare_commit_with_cluster", compare)
-    monkeypatch.setattr(check, "replace", lambda _, **values: SimpleNamespace(**values))
+    monkeypatch.setattr(manifest_checks, "compare_commit_with_cluster", compare)
+    monkeypatch.setattr(manifest_checks, "replace", lambda _, **values: SimpleNamespace(**values))
     custom = Manifest({"apiVersion": "example.com/v1", "kind": "Database", "metadata": {"name": "db"}}, "db.yaml")
     with refused(error.code) if stops else nullcontext():
-        check.precheck_manifests(SimpleNamespace(manifests=[custom]), Mock(resources=list), UpPlan(cluster="shop", **fields))
+        manifest_checks.precheck_manifests(
+            SimpleNamespace(manifests=[custom]), Mock(resources=list), UpPlan(cluster="shop", **fields)
+        )
     assert compare.call_args.args[0].manifests == ([] if fields else [custom])
 
 

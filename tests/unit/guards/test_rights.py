@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from sloth.fleet import review
+from sloth.fleet import access_review
 from sloth.fleet.actor import OWNER, Actor
 from sloth.kube.connection import Connection, Impersonation
 from sloth.model.secret import Secret
@@ -16,10 +16,10 @@ from tests.unit.guards.refusal import refused
 
 COVERS = (
     "sloth/operations/logins/login.py",
-    "sloth/operations/logins/rights.py",
+    "sloth/operations/logins/permissions.py",
     "sloth/fleet/actor.py",
-    "sloth/fleet/review.py",
-    "sloth/fleet/allowed.py",
+    "sloth/fleet/access_review.py",
+    "sloth/fleet/permitted_lists.py",
 )
 
 USERS = [Actor("ana", token=Secret("t")), Actor("ana", acting_as=Impersonation(user="ana"))]
@@ -28,7 +28,7 @@ OIDC = OidcSpec(issuer="https://id.example.com", client_id="sloth", username_pre
 
 def require(actor, status):
     client = SimpleNamespace(create=AsyncMock(return_value={"status": status}))
-    asyncio.run(review.require_permission(actor, client, "create", "backups"))
+    asyncio.run(access_review.require_permission(actor, client, "create", "backups"))
     return [call.args[0]["spec"]["resourceAttributes"] for call in client.create.call_args_list]
 
 

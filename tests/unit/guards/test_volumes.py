@@ -13,15 +13,15 @@ from sloth.model.options import Options
 from sloth.model.phase import Api, Say, SurveyDisks, SurveyMachines
 from sloth.model.user import digest_losses
 from sloth.model.volume import Volume
-from sloth.phases.kept_volumes import RestoreKeptVolumes
-from sloth.phases.volume_guard import guard_volumes
+from sloth.phases.volumes.guard import guard_volumes
+from sloth.phases.volumes.kept_volumes import RestoreKeptVolumes
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Named, Player, cluster
 
 COVERS = (
-    "sloth/phases/volume_guard.py",
-    "sloth/phases/kept_volumes.py",
-    "sloth/phases/local_volumes.py",
+    "sloth/phases/volumes/guard.py",
+    "sloth/phases/volumes/kept_volumes.py",
+    "sloth/phases/volumes/local_volumes.py",
     "sloth/cluster/volume_loss.py",
     "sloth/model/volume.py",
 )

@@ -22,7 +22,7 @@ COVERS = (
     "sloth/web/plans.py",
     "sloth/fleet/plans/store.py",
     "sloth/fleet/plans/previews.py",
-    "sloth/fleet/plans/typed_name.py",
+    "sloth/fleet/plans/confirmation_name.py",
     "sloth/fleet/changes",
 )
 

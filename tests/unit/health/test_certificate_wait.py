@@ -4,17 +4,21 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications.domain import await_certificate, render_ingress_objects
-from sloth.applications.issuance import CERTIFICATES, read_issuance, restart_issuance
-from sloth.catalogue.folder import load_addon
-from sloth.catalogue.render import render_file
-from sloth.cluster.change import certificates
-from sloth.health.applications.rule import check_site
+from sloth.addon_manager.definition import load_addon
+from sloth.addon_manager.render import render_file
+from sloth.applications.certificate_issuance import CERTIFICATES, read_issuance, restart_issuance
+from sloth.applications.ingress import await_certificate, render_ingress_objects
+from sloth.cluster.change import certificate_retry
+from sloth.health.applications.rules import check_site
 from sloth.health.observation import Observation, Site
 from sloth.kube import Client, threads
 from sloth.testing.kube import FakeKube
 
-COVERS = ("sloth/applications/domain.py", "sloth/applications/issuance.py", "sloth/cluster/change/certificates.py")
+COVERS = (
+    "sloth/applications/ingress.py",
+    "sloth/applications/certificate_issuance.py",
+    "sloth/cluster/change/certificate_retry.py",
+)
 DOMAINS = ["shop.test", "www.shop.test"]
 KINDS = {"Certificate": "", "CertificateRequest": "", "ClusterIssuer": "", "Challenge": "acme."}
 CHECK = "Waiting for HTTP-01 challenge propagation: "
@@ -156,11 +160,11 @@ def test_up_starts_one_attempt_unless_the_same_run_has_requested_the_certificate
     fail(client)
     said = []
     monkeypatch.setattr(threads, "sleep", lambda _: fail(client, 2))
-    monkeypatch.setattr(certificates, "query_api", lambda _context, _cluster, _title, work: work(client))
+    monkeypatch.setattr(certificate_retry, "query_api", lambda _context, _cluster, _title, work: work(client))
     context = SimpleNamespace(options=SimpleNamespace(user=SimpleNamespace(notify=said.append)))
     result = SimpleNamespace(cluster=None, data={"addons": [{"name": "shop", "objects": changes}]})
     seen = Observation(namespace="default", site=Site(domains=DOMAINS, issuance=read_issuance(ingress, client)))
-    certificates.retry_certificates(context, result, {"shop": seen})
+    certificate_retry.retry_certificates(context, result, {"shop": seen})
     failures = client.get(CERTIFICATES, "shop-tls", "default")["status"]["failedIssuanceAttempts"]
     assert (len(said), failures, read_issuing(client)["status"]) == (restarts, 1 + restarts, "False")
 

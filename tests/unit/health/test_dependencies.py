@@ -4,16 +4,20 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.applications.app import COMPONENT, build_pod_selector
-from sloth.applications.spread import with_dns_targets
-from sloth.catalogue.ingress import list_dns_targets, list_site_addresses
-from sloth.health.applications.dependencies import describe_dependencies, find_dependencies, predict_dependencies
+from sloth.addon_manager.ingress import list_dns_targets, list_site_addresses
+from sloth.applications.pod_placement import with_dns_targets
+from sloth.applications.render import COMPONENT, build_pod_selector
+from sloth.health.applications.node_dependencies import describe_dependencies, find_dependencies, predict_dependencies
 from sloth.model.spec import AddonSpec
-from sloth.runtime.dependencies import _find_dns_dependency
+from sloth.runtime.application_dependencies import _find_dns_dependency
 from tests.assistant.clusters import HOST, node, pod, snapshot
 from tests.unit.autoscaler.test_kept_nodes import SCALED, SPOT, make_cluster
 
-COVERS = ("sloth/health/applications/dependencies.py", "sloth/runtime/dependencies.py", "sloth/catalogue/site_address.py")
+COVERS = (
+    "sloth/health/applications/node_dependencies.py",
+    "sloth/runtime/application_dependencies.py",
+    "sloth/addon_manager/site_address.py",
+)
 SPEC = make_cluster({}).spec
 
 

@@ -7,14 +7,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sloth.health.cluster_view import ETCD_LOG, MEMBERS, STATUS, UNREACHABLE_REASON
 from sloth.health.report import assess_health
-from sloth.health.view import ETCD_LOG, MEMBERS, STATUS, UNREACHABLE_REASON
 from sloth.model.facts import Facts
 from sloth.operations.recover.diagnosis import REPAIR_ORDER, DiagnosisInput, diagnose
 from tests.unit.health.test_rules import with_etcd
 from tests.unit.health.views import certificate, healthy_view, member, status, told, told_by_all
 
-COVERS = ("sloth/operations/recover/diagnosis.py", "sloth/health/containerd.py", "sloth/model/registration.py")
+COVERS = ("sloth/operations/recover/diagnosis.py", "sloth/health/containerd.py", "sloth/model/unregistered_nodes.py")
 
 ALL = [member(n, f"cp-{n}") for n in (1, 2, 3)]
 

@@ -7,14 +7,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from sloth.health.cluster_view import PODS
 from sloth.health.probe import build_probe_result
 from sloth.health.report import assess_health
-from sloth.health.view import PODS
-from sloth.kube.workloads.conventions import judge_condition
-from sloth.kube.workloads.custom_kinds import RULES
+from sloth.kube.workloads.custom_kind_states import RULES
+from sloth.kube.workloads.job_runs import drop_outdated_runs
+from sloth.kube.workloads.object_health import summarize_state
 from sloth.kube.workloads.problems import SEVERITIES, find_problem
-from sloth.kube.workloads.runs import drop_outdated_runs
-from sloth.kube.workloads.verdict import summarize_state
+from sloth.kube.workloads.status_conventions import judge_condition
 from sloth.model.node_selection import matches_affinity_terms
 from sloth.model.severity import Severity
 from sloth.web.overview.probe_rules import split_problems_and_risks
@@ -22,11 +22,11 @@ from tests.unit.health.views import healthy_view, pod_line, told, told_by_all
 from tests.web.states import BROKEN, LONG_AGO, ODD, VELERO, Case, says
 
 COVERS = (
-    "sloth/kube/workloads/verdict.py",
-    "sloth/kube/workloads/conventions.py",
-    "sloth/kube/workloads/custom_kinds.py",
+    "sloth/kube/workloads/object_health.py",
+    "sloth/kube/workloads/status_conventions.py",
+    "sloth/kube/workloads/custom_kind_states.py",
     "sloth/kube/workloads/problems.py",
-    "sloth/kube/workloads/runs.py",
+    "sloth/kube/workloads/job_runs.py",
     "sloth/model/node_selection.py",
 )
 

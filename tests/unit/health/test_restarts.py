@@ -4,8 +4,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from sloth.kube.workloads.object_health import summarize_state
 from sloth.kube.workloads.problems import find_problem
-from sloth.kube.workloads.verdict import summarize_state
 
 NOW = datetime(2026, 3, 2, tzinfo=UTC)
 

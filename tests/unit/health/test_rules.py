@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.health.certificates import build_certificate_query, list_certificates
+from sloth.health.cluster_view import ETCD_LOG, MEMBERS, NODES, PODS, STATUS, UNREACHABLE_REASON
 from sloth.health.etcd import find_leader_name, read_members
 from sloth.health.mesh import list_pair_rows
 from sloth.health.report import assess_health
-from sloth.health.view import ETCD_LOG, MEMBERS, NODES, PODS, STATUS, UNREACHABLE_REASON
 from sloth.model.facts import Facts
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec, KubernetesSpec

@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from sloth.applications.owners import Assignments, choose_owners
-from sloth.health.applications.rule import check_site
-from sloth.health.applications.second_ingress import find_competing_ingresses
+from sloth.applications.domain_ownership import Assignments, choose_owners
+from sloth.health.applications.competing_ingresses import find_competing_ingresses
+from sloth.health.applications.rules import check_site
 from sloth.health.observation import Observation
 
-COVERS = ("sloth/health/applications/second_ingress.py", "sloth/applications/owners.py")
+COVERS = ("sloth/health/applications/competing_ingresses.py", "sloth/applications/domain_ownership.py")
 
 
 def ingress(namespace, host, path="/", labels=None, **spec):

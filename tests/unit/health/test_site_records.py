@@ -7,14 +7,14 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.cluster.change import public_route
+from sloth.health.cluster_view import View
 from sloth.health.observation import Observation, ServedCertificate, Site, Visit
-from sloth.health.view import View
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec
-from sloth.operations.health import actions, site_records
+from sloth.operations.health import actions, site_dns
 from tests.unit.autoscaler.test_kept_nodes import SCALED, make_cluster
 
-COVERS = ("sloth/operations/health/site_records.py", "sloth/operations/health/actions.py")
+COVERS = ("sloth/operations/health/site_dns.py", "sloth/operations/health/actions.py")
 
 DOMAIN, NODE, SECOND, OTHER = "shop.example.com", "192.0.2.1", "192.0.2.2", "203.0.113.9"
 OWN, CDN, STRANGER = (
@@ -30,10 +30,10 @@ def net(monkeypatch):
     monkeypatch.setattr(
         public_route, "fetch_certificate", lambda address, _: made.asked.append(address) or made.served.get(address)
     )
-    monkeypatch.setattr(site_records, "_LOOKUP_SECONDS", 60)
+    monkeypatch.setattr(site_dns, "_LOOKUP_SECONDS", 60)
     # The ranges for documentation play the public addresses.
     monkeypatch.setattr(
-        site_records, "_classify_address", lambda address: (6 if ":" in address else 4, not address.startswith("10."))
+        site_dns, "_classify_address", lambda address: (6 if ":" in address else 4, not address.startswith("10."))
     )
     return made
 
@@ -44,9 +44,7 @@ def make_view(published, domain=DOMAIN):
 
 
 def check(cluster=None, published=NODE, domain=DOMAIN):
-    found = site_records.check_dns_records(
-        make_view(published, domain), cluster or make_cluster({}, {}), site_records.DnsLookups()
-    )
+    found = site_dns.check_dns_records(make_view(published, domain), cluster or make_cluster({}, {}), site_dns.DnsLookups())
     return [each.summary for each in found]
 
 
@@ -92,7 +90,7 @@ def test_record_of_a_node_that_may_be_scaled_away(net):
 def test_hanging_resolver_is_not_awaited(monkeypatch):
     released = threading.Event()
     monkeypatch.setattr(public_route, "resolve_hostname", lambda _: released.wait() and [OTHER])
-    monkeypatch.setattr(site_records, "_LOOKUP_SECONDS", 0)
+    monkeypatch.setattr(site_dns, "_LOOKUP_SECONDS", 0)
     try:
         assert check() == []
     finally:

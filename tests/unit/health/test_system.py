@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 
 import pytest
 
+from sloth.health.cluster_view import PODS, SYSTEM, Managed
 from sloth.health.report import assess_health
-from sloth.health.system import read_system_objects
-from sloth.health.view import PODS, SYSTEM, Managed
+from sloth.health.system_workloads import read_system_objects
 from sloth.model.kube_proxy import KubeProxySpec
 from sloth.model.node import Machine, Node
 from sloth.model.spec import ClusterSpec, KubernetesSpec, NetworkSpec

@@ -5,15 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.health import hosts, rounds
+from sloth.health import hosts, maintenance
 from sloth.health.report import assess_health
 from sloth.model.facts import Facts
 from sloth.model.maintenance import MAINTENANCE_TIMER, MaintenanceSpec
-from sloth.model.round_state import MaintenanceState
+from sloth.model.maintenance_state import MaintenanceState
 from sloth.model.spec import ClusterSpec
 from tests.unit.health.views import NOW, healthy_view, told
 
-COVERS = ("sloth/health/hosts.py", "sloth/health/rounds.py")
+COVERS = ("sloth/health/hosts.py", "sloth/health/maintenance.py")
 
 WITH_ROUNDS = ClusterSpec(name="shop", maintenance=MaintenanceSpec(window="0 3 * * 0"))
 
@@ -60,7 +60,7 @@ def test_separate_boot_needs_room_for_its_largest_kernel_and_initramfs(tmp_path,
 def test_control_plane_node_needs_its_timer(tmp_path, has_unit, state, code, word):
     if has_unit:
         (tmp_path / MAINTENANCE_TIMER).touch()
-    script = rounds.PROBE.replace("/etc/systemd/system", str(tmp_path)).replace("/var/lib/sloth", str(tmp_path))
+    script = maintenance.PROBE.replace("/etc/systemd/system", str(tmp_path)).replace("/var/lib/sloth", str(tmp_path))
     said = run_probe(tmp_path, script, systemctl=f"echo {state}")
     view = told(told(replace(healthy_view(), spec=WITH_ROUNDS), "cp-2", values=said), "work-1", values=said)
     found = [(each.code, each.subject, word in each.summary) for each in assess_health(view).problems]

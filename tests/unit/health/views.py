@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from sloth.certificates.file import CertificateFile
+from sloth.certificates.certificate_file import CertificateFile
+from sloth.health.cluster_view import MEMBERS, NODES, PODS, STATUS, SYSTEM, View
 from sloth.health.hosts import EXAMPLE
-from sloth.health.view import MEMBERS, NODES, PODS, STATUS, SYSTEM, View
 from sloth.model.facts import Facts
 from sloth.model.node import Lease
 

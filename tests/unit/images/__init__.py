@@ -1,7 +1,7 @@
 COVERS = (
     "sloth/operations/images",
     "sloth/runtime/images",
-    "sloth/runtime/kept_images.py",
-    "sloth/phases/loaded_images.py",
-    "sloth/model/kept_image.py",
+    "sloth/runtime/image_archives.py",
+    "sloth/phases/hosts/loaded_images.py",
+    "sloth/model/loaded_image.py",
 )

@@ -14,7 +14,7 @@ import pytest
 
 from sloth.errors import UsageError
 from sloth.model.step import Ask, Do, Result, Upload
-from sloth.phases import loaded_images
+from sloth.phases.hosts import loaded_images
 from sloth.runtime.images.archive import Archive, full_name, open_image_archive
 from sloth.runtime.images.phases import List, Load, Remove, get_ctr_command
 from tests import tools

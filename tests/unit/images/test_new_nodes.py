@@ -7,11 +7,11 @@ import pytest
 
 from sloth.errors import StateError
 from sloth.model.facts import Facts
-from sloth.model.kept_image import KeptImage
+from sloth.model.loaded_image import KeptImage
 from sloth.model.phase import Say
 from sloth.model.step import Upload
-from sloth.phases.loaded_images import LoadedImages
-from sloth.runtime.kept_images import KeptImages
+from sloth.phases.hosts.loaded_images import LoadedImages
+from sloth.runtime.image_archives import KeptImages
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 
 MEMBER, NEW = Facts(values={"kube.state": "joined", "booted": "2026-01-01T00:00:00Z"}), Facts(values={"kube.state": "none"})

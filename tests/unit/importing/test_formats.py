@@ -6,7 +6,7 @@ from datetime import date
 import pytest
 import yaml
 
-from sloth.config.tree import Mark, build_tree, format_path
+from sloth.config.yaml_tree import Mark, build_tree, format_path
 from sloth.errors import ConfigError
 from sloth.operations.importing import kubernetes
 from tests.unit.importing.conftest import MARK, SAMPLES, edit, read_result

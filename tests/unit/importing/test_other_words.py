@@ -5,7 +5,7 @@ import pytest
 from sloth.errors import ConfigError
 from tests.unit.autoscaler.test_spec import SPEC, spec_of
 
-COVERS = ("sloth/config/explain.py",)
+COVERS = ("sloth/config/schema_errors.py",)
 
 
 @pytest.mark.parametrize(("written", "meant"), [("instance_count: 1", "count"), ("instance_type: cx23", "size")])

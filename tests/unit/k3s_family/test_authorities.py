@@ -9,18 +9,18 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from sloth.certificates.abilities import CrossSigns, RotatesAuthorities
-from sloth.certificates.rotation import STAGES, Rotation
-from sloth.k3s_family.authorities import compute_root_fingerprint
+from sloth.certificates.ca_rotation import STAGES, Rotation
+from sloth.certificates.distribution_capabilities import CrossSigns, RotatesAuthorities
+from sloth.k3s_family.ca_rotation import compute_root_fingerprint
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Wait
-from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
+from sloth.operations.certificates.generate_keys import create_ca, create_cross_signed_ca
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import BOTH, K3S, NAMES, cluster, variant_of
 
-COVERS = ("sloth/certificates/steps.py", "sloth/operations/certificates/authority.py")
+COVERS = ("sloth/certificates/ca_rotation_steps.py", "sloth/operations/certificates/generate_keys.py")
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 NODES = ("control-1", "control-2", "work-1")

@@ -8,34 +8,34 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.artifacts.layout import Variant
-from sloth.catalogue.bundled import build_disable_settings, build_isolation_facts, list_running_components
-from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import CNI, catalogue, load_addon
-from sloth.catalogue.notices import list_addon_warnings
-from sloth.catalogue.storage_classes import list_pending_pvc_warnings
-from sloth.cluster.commands import PLAN, UP
+from sloth.addon_manager.bundled_components import build_disable_settings, build_isolation_facts, list_running_components
+from sloth.addon_manager.definition import CNI, catalogue, load_addon
+from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.spec_warnings import list_addon_warnings
+from sloth.addon_manager.storage_classes import list_pending_pvc_warnings
+from sloth.artifacts.mirror_layout import Variant
+from sloth.cluster.command_requirements import PLAN, UP
 from sloth.config.default_addons import with_defaults
-from sloth.config.first_addons import disable_bundled_ingress
 from sloth.config.load import load, load_recorded_spec
-from sloth.config.templates import render_starter_spec, set_distribution
+from sloth.config.starter_addons import disable_bundled_ingress
+from sloth.config.starter_specs import render_starter_spec, set_distribution
 from sloth.errors import ConfigError
 from sloth.model.artifact import Delivery
-from sloth.model.bundled import BUNDLED
+from sloth.model.bundled_components import BUNDLED
 from sloth.model.record import NodeRecord, Record
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, PoolSpec
-from sloth.operations.backup.needs import RESTORE
+from sloth.operations.backup.command_requirements import RESTORE
 from sloth.operations.upgrade.actions import UPGRADE
 from sloth.runtime.addon_notices import check_addons
 from tests.runner.suites import ROOT
 from tests.unit.k3s_family.clusters import cluster, files
 
 COVERS = (
-    "sloth/catalogue/notices.py",
-    "sloth/catalogue/bundled.py",
-    "sloth/model/bundled.py",
+    "sloth/addon_manager/spec_warnings.py",
+    "sloth/addon_manager/bundled_components.py",
+    "sloth/model/bundled_components.py",
     "sloth/runtime/addon_notices.py",
-    "sloth/catalogue/storage_classes.py",
+    "sloth/addon_manager/storage_classes.py",
 )
 
 MINORS = ("1.35", "1.36", "1.37", "1.38")

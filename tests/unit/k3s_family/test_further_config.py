@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from sloth.errors import ConfigError
-from sloth.k3s_family.further_config import KEYS, find_config_problems
+from sloth.k3s_family.extra_config import KEYS, find_config_problems
 from sloth.model.facts import Facts, Untouched
 from sloth.model.secret import Secret, mask
 from sloth.model.spec import ClusterSpec, KubernetesSpec

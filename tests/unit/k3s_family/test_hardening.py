@@ -14,7 +14,7 @@ from sloth.k3s_family.hardening import list_hardening_warnings
 from sloth.model.facts import Facts
 from sloth.model.spec import KubernetesSpec
 from sloth.model.step import Put
-from sloth.node_setup.balancer import BALANCER_CONFIG
+from sloth.node_setup.api_balancer import BALANCER_CONFIG
 from tests.unit.k3s_family import clusters
 from tests.unit.k3s_family.clusters import cluster
 

@@ -10,8 +10,8 @@ import yaml
 
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.errors import KubernetesError, StepError, TooSlow
+from sloth.k3s_family.node_state import build_removed_condition
 from sloth.k3s_family.registration import render_membership_file
-from sloth.k3s_family.state import build_removed_condition
 from sloth.model.node import Node
 from sloth.model.secret import Secret, mask
 from sloth.model.step import Put, Result

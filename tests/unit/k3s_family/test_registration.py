@@ -8,12 +8,12 @@ import pytest
 import yaml
 
 from sloth.k3s_family.registration import render_membership_file
-from sloth.node_setup.balancer import BALANCER_CONFIG
-from sloth.node_setup.ports import listeners
+from sloth.node_setup.api_balancer import BALANCER_CONFIG
+from sloth.node_setup.port_conflicts import listeners
 
 from .clusters import BOTH, NAMES, RKE2, cluster, files, variant_of
 
-COVERS = ("sloth/node_setup/ports.py",)
+COVERS = ("sloth/node_setup/port_conflicts.py",)
 
 
 def find_targets(config, address):

@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.ensure import ensure_artifacts
-from sloth.artifacts.layout import Variant
+from sloth.artifacts.blob_store import Store
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.store import Store
+from sloth.artifacts.mirror_layout import Variant
+from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.artifacts.upstream import parse_published_checksum
-from sloth.contracts.delivery import deliver
+from sloth.contracts.artifact_delivery import deliver
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Advises, Preloads
 from sloth.errors import MachinesError
@@ -26,7 +26,7 @@ from sloth.model.artifact import Delivery
 from sloth.model.facts import Facts
 from sloth.model.spec import ClusterSpec, KubernetesSpec
 from sloth.model.step import Do
-from sloth.runtime.kept_version import resolve_version
+from sloth.runtime.kubernetes_version import resolve_version
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 from tests.unit.distributions.kubeadm.run import run
 
@@ -166,7 +166,7 @@ def test_it_is_not_built_from_source(plugin: Distribution, tmp_path: Path) -> No
 
 
 def test_the_binary_is_taken_out_of_rke2s_archive() -> None:
-    from sloth.artifacts.store import Stored
+    from sloth.artifacts.blob_store import Stored
     from sloth.artifacts.upstream import _extract_member
 
     buffer = io.BytesIO()

@@ -8,14 +8,14 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from sloth.k3s_family import authorities
-from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
+from sloth.k3s_family import ca_rotation
+from sloth.operations.certificates.generate_keys import create_ca, create_cross_signed_ca
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import K3S, cluster, commands, variant_of
 from .test_authorities import NODES, applied, both, rotation
 
-COVERS = ("sloth/operations/certificates/authority.py",)
+COVERS = ("sloth/operations/certificates/generate_keys.py",)
 
 
 class Ping(BaseHTTPRequestHandler):
@@ -49,7 +49,7 @@ def test_a_server_with_a_certificate_of_the_old_authority_is_not_done(is_renewed
     with signed_server(chain, key, tmp_path) as server:
         variant = replace(variant_of(K3S), supervisor_port=server.server_port)
         trust = replace(rotation("trust"), authorities={"server": pair})
-        ask = run(authorities.has_ca_bundle(cluster(K3S).nodes[0], trust, variant)).steps[0]
+        ask = run(ca_rotation.has_ca_bundle(cluster(K3S).nodes[0], trust, variant)).steps[0]
         thread = threading.Thread(target=server.handle_request)
         thread.start()
         done = subprocess.run(["sh", "-c", ask.run.replace(f"{variant.data}/agent", str(tmp_path))], check=False)

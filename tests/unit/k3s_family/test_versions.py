@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.artifacts.fetch import Http, Refused
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts.http_download import Http, Refused
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.mirror_layout import Variant
 from sloth.config.load import Loaded, load
 from sloth.errors import ConfigError, SlothError
 from sloth.runtime import artifacts as supply
-from sloth.runtime.kept_version import resolve_version
+from sloth.runtime.kubernetes_version import resolve_version
 from tests.version_data import MINOR
 
 SPEC = """

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.certificates.abilities import Certificates
+from sloth.certificates.distribution_capabilities import Certificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Upgrades
 from sloth.model.cluster import Cluster

@@ -14,40 +14,40 @@ from sloth.contracts import secret_ref
 from sloth.errors import ConfigError, CredentialsError, StateError
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
+from sloth.model.maintenance_state import MaintenanceState
 from sloth.model.node import Machine, Node
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.round_state import MaintenanceState
 from sloth.model.secret import Secret
 from sloth.model.step import Put
 from sloth.node_setup.maintenance import steps
-from sloth.operations.backup.drill.copy_spec import build_drill_spec
+from sloth.operations.backup.drill.drill_spec import build_drill_spec
 from sloth.operations.certificates.phase_rotate import RotateSshKey
-from sloth.operations.maintain import failed_start
-from sloth.phases.clean import clean_removed_host
-from sloth.phases.machines import Machines
-from sloth.phases.maintenance import CheckMaintenance, InstallMaintenance
+from sloth.operations.maintenance import failed_start
+from sloth.phases.hosts.uninstall import clean_removed_host
+from sloth.phases.machines.create import Machines
+from sloth.phases.maintenance.firewall import AllowOwnNode
+from sloth.phases.maintenance.install import CheckMaintenance, InstallMaintenance
 from sloth.phases.plan import plan_node_changes
-from sloth.phases.round_access import AllowOwnNode
 from sloth.runtime.applied_spec import select_upgrade_settings, with_applied_pins
 from sloth.runtime.logins import generate_ssh_key
 from sloth.runtime.maintenance import with_environment
 from sloth.runtime.maintenance.installer import NodeInstaller
-from sloth.runtime.maintenance.workplace import enter_node_workspace
+from sloth.runtime.maintenance.node_workspace import enter_node_workspace
 from sloth.runtime.spec import state_of
-from sloth.runtime.sync.packing import pack_replica
+from sloth.runtime.state_sync.replica_format import pack_replica
 from sloth.state.export_file import Export
 from sloth.state.ssh_keys import with_newer_ssh_keys
 from sloth.testing.script import rehearse
 
 COVERS = (
-    "sloth/phases/maintenance.py",
-    "sloth/phases/round_access.py",
+    "sloth/phases/maintenance/install.py",
+    "sloth/phases/maintenance/firewall.py",
     "sloth/node_setup/maintenance",
     "sloth/cli/node_round.py",
-    "sloth/operations/maintain/failed_start.py",
+    "sloth/operations/maintenance/failed_start.py",
     "sloth/runtime/applied_spec.py",
-    "sloth/operations/backup/drill/copy_spec.py",
+    "sloth/operations/backup/drill/drill_spec.py",
     "sloth/operations/certificates/phase_rotate.py",
 )
 
@@ -209,7 +209,7 @@ def test_environment_keeps_the_inherited_url_on_its_nodes(tmp_path, monkeypatch)
         yield from ()
         return json.dumps({"references": {"any": f"value in {name}"}})
 
-    monkeypatch.setattr("sloth.phases.maintenance._read_secret", read_secret)
+    monkeypatch.setattr("sloth.phases.maintenance.install._read_secret", read_secret)
     cluster = make_cluster({"c-1": {f"maintain.file.{former}": "0"}})
     run(CheckMaintenance(installer), cluster)
     sent = run(InstallMaintenance(installer, generate_ssh_key), cluster)[1]["c-1"]
@@ -263,7 +263,7 @@ def test_environment_keeps_the_inherited_bucket_keys_on_its_nodes(tmp_path, monk
 
     fields = {"backup": BACKUP | KEYS, "maintenance": {"window": "@weekly"}}
     formers = list(read_secrets(describe(notify={}, **fields)))
-    monkeypatch.setattr("sloth.phases.maintenance._read_secret", read_secret)
+    monkeypatch.setattr("sloth.phases.maintenance.install._read_secret", read_secret)
     cluster = make_cluster({"c-1": {f"maintain.file.{name}": "0" for name in formers}})
     sent = run(
         InstallMaintenance(NodeInstaller(load_environment(tmp_path, **fields), rehearses=False), generate_ssh_key), cluster
@@ -375,7 +375,7 @@ def test_nodes_get_only_the_services_and_secrets_that_the_spec_asks_for(has_roun
 
 @pytest.mark.parametrize(("own", "kept"), [("0.9.0", "0.10.0"), ("0.10.0.dev0", "0.10.0"), ("0.10.1", "0.10.1")])
 def test_newer_sloth_stays_on_a_node(monkeypatch, own, kept):
-    monkeypatch.setattr("sloth.phases.maintenance.__version__", own)
+    monkeypatch.setattr("sloth.phases.maintenance.install.__version__", own)
     cluster = make_cluster({"c-1": {"maintain.installed": "yes"}})
     cluster = replace(cluster, record=cluster.record.with_nodes({"c-1": {"round_version": "0.10.0"}}))
     record, sent, _ = run(InstallMaintenance(make_installer(), generate_ssh_key), cluster)

@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.health.clients import check_clients, list_clients
 from sloth.health.links import check_links, list_links
 from sloth.health.mesh import check_mesh
+from sloth.health.mesh_clients import check_clients, list_clients
 from sloth.mesh.clients import client_address
-from sloth.mesh.link_pairs import NO_COMMON_VERSION, NO_ROUTE, explain_missing_route
+from sloth.mesh.link_health import NO_COMMON_VERSION, NO_ROUTE, explain_missing_route
 from sloth.mesh.links import Link, transit_pair
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
-from sloth.model.link import LinkedNode
+from sloth.model.linked_cluster import LinkedNode
 from sloth.model.node import Machine, Node
 from sloth.model.plan import Plan
 from sloth.model.spec import ClientSpec, LinkSpec, MeshSpec
@@ -20,7 +20,12 @@ from sloth.phases.health_probe import build_health_view
 from tests.lab.mesh_lab import Bare
 from tests.unit.mesh.test_links import EAST, LINK, export, key, record_of
 
-COVERS = ("sloth/health/links.py", "sloth/health/clients.py", "sloth/model/link.py", "sloth/phases/health_probe.py")
+COVERS = (
+    "sloth/health/links.py",
+    "sloth/health/mesh_clients.py",
+    "sloth/model/linked_cluster.py",
+    "sloth/phases/health_probe.py",
+)
 
 UP = f"mesh.public_key={key('k')}\nmesh.applied=ok\n"
 LAPTOP = ClientSpec(name="laptop", public_key=key("laptop"))

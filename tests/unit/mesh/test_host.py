@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 
-from sloth.mesh.host import (
+from sloth.mesh.layout import OWN
+from sloth.mesh.node_steps import (
     MAX_SEPARATE_PEER_FILES,
     apply_peers,
     parse_peers,
@@ -16,7 +17,6 @@ from sloth.mesh.host import (
     stop_mesh,
     update_peer_files,
 )
-from sloth.mesh.layout import OWN
 from sloth.model.secret import Secret
 from sloth.model.step import Put
 from sloth.testing.contract import check_steps

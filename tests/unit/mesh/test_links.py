@@ -10,7 +10,7 @@ import yaml
 from sloth.config.load import load
 from sloth.errors import ConfigError, StateError
 from sloth.health.links import compare_records
-from sloth.mesh.link_names import DNS_OBJECTS, render_server_blocks
+from sloth.mesh.link_dns import DNS_OBJECTS, render_server_blocks
 from sloth.mesh.links import Link, check_links
 from sloth.mesh.links_export import build_export, external_endpoint, parse_export
 from sloth.model.cluster import Cluster
@@ -19,11 +19,11 @@ from sloth.model.phase import Say
 from sloth.model.plan import Plan
 from sloth.model.record import NodeRecord, Record
 from sloth.model.spec import ClientSpec, ClusterSpec, LinkSpec, MeshSpec, NetworkSpec
-from sloth.phases.links import ReadLinks, write_coredns_blocks
+from sloth.phases.cluster_links import ReadLinks, write_coredns_blocks
 from sloth.state import record_json
 from sloth.testing.kube import FakeKube
 
-COVERS = ("sloth/health/links.py", "sloth/phases/links.py", "sloth/config/rules/guests.py")
+COVERS = ("sloth/health/links.py", "sloth/phases/cluster_links.py", "sloth/config/rules/links_and_clients.py")
 
 EAST = ClusterSpec(name="east", mesh=MeshSpec(links=(LinkSpec(cluster="west"),)))
 WEST = ClusterSpec(name="west", network=NetworkSpec(pods="10.142.0.0/16", services="10.143.0.0/16", dns_domain="west.test"))

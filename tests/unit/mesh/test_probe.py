@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.mesh.probe import PairEnd, Report, Seen, parse_check_report, unreachable_pair_error
+from sloth.mesh.pair_diagnosis import PairEnd, Report, Seen, parse_check_report, unreachable_pair_error
 
 KEYS = {"a-1": "KA=", "b-1": "KB="}
 

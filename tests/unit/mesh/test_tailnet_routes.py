@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.mesh.tailscale.host import SCRIPT
-from sloth.mesh.tailscale.routes import ask_for_routes, refuse_covering_routes
+from sloth.mesh.tailscale.node_steps import SCRIPT
+from sloth.mesh.tailscale.route_conflicts import ask_for_routes, refuse_covering_routes
 from tests.unit.phases.orders import cluster
 
 NODE = cluster("cp-1").nodes[0]

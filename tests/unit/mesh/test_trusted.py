@@ -8,23 +8,23 @@ import yaml
 from sloth.config.load import load
 from sloth.errors import ConfigError
 from sloth.health.mesh import check_mesh, iter_pair_rows
-from sloth.mesh.trusted import SETTINGS
+from sloth.mesh.trusted_networks import SETTINGS
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Untouched
 from sloth.model.node import Machine, Node
 from sloth.model.plan import Plan
 from sloth.operations.mesh.table import format_status
-from sloth.phases.mesh import build_mesh_view
-from sloth.phases.mesh_trusted import find_trusted_changes, update_trusted_neighbours
+from sloth.phases.mesh.configure import build_mesh_view
+from sloth.phases.mesh.trusted import find_trusted_changes, update_trusted_neighbours
 from tests.unit.mesh.test_findings import look
 from tests.unit.mesh.test_links import EAST, record_of
 
 COVERS = (
-    "sloth/model/trusted.py",
-    "sloth/config/rules/trusted.py",
-    "sloth/health/trusted.py",
+    "sloth/model/trusted_networks.py",
+    "sloth/config/rules/trusted_networks.py",
+    "sloth/health/trusted_network.py",
     "sloth/operations/mesh/table.py",
-    "sloth/phases/mesh_trusted.py",
+    "sloth/phases/mesh/trusted.py",
 )
 
 LAN = "192.168.77.0/24"

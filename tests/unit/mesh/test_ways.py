@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.mesh.ways import choose_relays, explain_no_direct_route, list_direct_endpoints, relay_ports
+from sloth.mesh.routes import choose_relays, explain_no_direct_route, list_direct_endpoints, relay_ports
 from sloth.mesh.wireguard import peer_files
 from sloth.model.facts import Facts
 from sloth.model.record import Record

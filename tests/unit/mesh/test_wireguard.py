@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import settings as deadlines
 from hypothesis import strategies as st
 
-from sloth.mesh.ways import find_peer_address
+from sloth.mesh.routes import find_peer_address
 from sloth.mesh.wireguard import MeshView, PeerBundle, choose_mtu, files_digest, peer_files, preshared_key, render_node_settings
 from sloth.model.secret import Secret, known_values
 from tests.unit.phases.driving import node

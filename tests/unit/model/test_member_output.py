@@ -14,32 +14,32 @@ from unittest.mock import MagicMock, patch
 
 import pytest
 
-from sloth.catalogue.comparison import _redact_field_change
-from sloth.catalogue.hooks import _report_hook_problem
-from sloth.catalogue.readiness import await_objects_ready
-from sloth.catalogue.refusals import reword_api_rejection
+from sloth.addon_manager.api_rejections import reword_api_rejection
+from sloth.addon_manager.comparison import _redact_field_change
+from sloth.addon_manager.hooks import _report_hook_problem
+from sloth.addon_manager.readiness import await_objects_ready
 from sloth.contracts.secret_ref import resolve
-from sloth.engine.drive import run_script
+from sloth.dns.zone import OctoDns
+from sloth.engine.script_runner import run_script
 from sloth.errors import KubernetesError, SlothError
 from sloth.fleet.plans.propose import _may_hold_secret
 from sloth.fleet.threads import run_in_daemon_thread
-from sloth.k3s_family import member
+from sloth.k3s_family import create_or_join
 from sloth.kube.faults import build_error_from_status
 from sloth.kube.wire import loads
+from sloth.manifests.git_repository import _run_git
 from sloth.manifests.programs import run_program
-from sloth.manifests.rendered import render_kustomization
-from sloth.manifests.repository import _run_git
+from sloth.manifests.renderers import render_kustomization
 from sloth.model.event import Event
+from sloth.model.guessable_secrets import MEMBER_WORDS, has_guessable_secret, is_guessable, note_member_words, work_for_member
 from sloth.model.program_output import WITHHELD_OUTPUT
 from sloth.model.secret import MASK, Secret, mask
-from sloth.model.secret_guesses import MEMBER_WORDS, has_guessable_secret, is_guessable, note_member_words, work_for_member
 from sloth.model.step import Do, Result
-from sloth.names.zone import OctoDns
-from sloth.node_setup.custom.entries import _describe_command
-from sloth.phases.rolling.overview import split_sections
+from sloth.node_setup.custom.setup_entries import _describe_command
+from sloth.phases.nodes.rolling.overview import split_sections
 from sloth.state.passphrase import passphrase
 from sloth.terminal.json_view import format_json_envelope
-from sloth.terminal.streams import JsonLines
+from sloth.terminal.line_views import JsonLines
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 
 COVERS = ("sloth/model/program_output.py",)
@@ -86,7 +86,7 @@ def fail_dns(text):
 
 def fail_git(text):
     failed = SimpleNamespace(returncode=1, stderr=text.encode())
-    with patch("sloth.manifests.repository.run_while_writing", return_value=failed):
+    with patch("sloth.manifests.git_repository.run_while_writing", return_value=failed):
         _run_git(SimpleNamespace(name="db", git="file:///db", ref="main"), "db", "fetch")
 
 
@@ -225,7 +225,7 @@ def test_generated_token_with_few_digits_is_not_guessable(value):
     assert not is_guessable(value)
 
 
-@pytest.mark.parametrize("join_info", [KUBEADM.join_info, lambda *given: member.join_info(*given, MagicMock())])
+@pytest.mark.parametrize("join_info", [KUBEADM.join_info, lambda *given: create_or_join.join_info(*given, MagicMock())])
 def test_rehearsal_of_a_join_withholds_no_output(join_info):
     with work_for_member():
         script = join_info(MagicMock(), SimpleNamespace(answering_control_plane=[]))

@@ -13,21 +13,21 @@ import pytest
 from sloth.engine.plan_data import serialize_plan
 from sloth.errors import UsageError
 from sloth.fleet.actor import Actor
-from sloth.fleet.clients import ClientCache
-from sloth.fleet.helm import program
+from sloth.fleet.client_cache import ClientCache
+from sloth.fleet.helm import run_as_user
 from sloth.fleet.plans.commands import build_environment
-from sloth.fleet.plans.rehearsals import dry_run_reconcile
-from sloth.fleet.plans.spec_fields import register_member_fields
+from sloth.fleet.plans.dry_runs import dry_run_reconcile
+from sloth.fleet.plans.spec_permissions import register_member_fields
 from sloth.kube import Connection
+from sloth.model.guessable_secrets import list_member_words, note_member_words, work_for_member
 from sloth.model.options import Options
 from sloth.model.redaction import SecretValues, redact, redact_document
 from sloth.model.secret import MASK, Secret, list_forms, mask
-from sloth.model.secret_guesses import list_member_words, note_member_words, work_for_member
 from sloth.model.up_plan import PlannedStep, UpPlan
 from sloth.operations.reconcile import preview
-from sloth.terminal.streams import LogFile
+from sloth.terminal.line_views import LogFile
 
-COVERS = ("sloth/model/secret_guesses.py",)
+COVERS = ("sloth/model/guessable_secrets.py",)
 
 SHORT = "summer-2026"
 
@@ -123,11 +123,11 @@ def test_write_of_helm_confirms_no_guess(monkeypatch):
             assert proxy.submit(send_write, SHORT).result() == SHORT
         yield defaultdict(lambda: "config")
 
-    monkeypatch.setattr(program, "grant_access", grant_access)
-    monkeypatch.setattr(program, "Client", MagicMock())
-    monkeypatch.setattr(program, "run_helm", MagicMock())
+    monkeypatch.setattr(run_as_user, "grant_access", grant_access)
+    monkeypatch.setattr(run_as_user, "Client", MagicMock())
+    monkeypatch.setattr(run_as_user, "run_helm", MagicMock())
     with work_for_member():
-        asyncio.run(program.run_helm_as_user(MagicMock(), [], write))
+        asyncio.run(run_as_user.run_helm_as_user(MagicMock(), [], write))
 
 
 def test_command_masks_the_steps_of_its_plan_because_the_server_does_not():

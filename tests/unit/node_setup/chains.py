@@ -1,6 +1,6 @@
 """Runs the shell function `forget_chains` without the rest of the network's cleanup."""
 
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 
 
 def forget_rules(*prefixes):

@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.cluster.commands import UP
+from sloth.cluster.command_requirements import UP
 from sloth.cluster.down_action import DOWN
 from sloth.config.load import load
 from sloth.config.show import render_effective_spec
@@ -22,17 +22,17 @@ from sloth.model.options import Options
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret, mask
 from sloth.model.step import Do, Put
-from sloth.node_setup.outbound import apt_proxy_and_ca_steps
-from sloth.phases.mesh import Mesh
-from sloth.phases.outbound import update_proxy_and_cas
-from sloth.phases.stamp import digest_steps
-from sloth.runtime.cloud_engine import _build_user_data
+from sloth.node_setup.proxy_and_certificates import apt_proxy_and_ca_steps
+from sloth.phases.completion_marker import digest_steps
+from sloth.phases.hosts.proxy_and_cas import update_proxy_and_cas
+from sloth.phases.mesh.configure import Mesh
 from sloth.runtime.context import run_context
+from sloth.runtime.pulumi import _build_user_data
 from sloth.testing.contract import check_steps, sample_cluster
 from sloth.testing.script import rehearse
 from tests.kube.trust.loopback import authority
 
-COVERS = ("sloth/config/references.py", "sloth/runtime/cloud_engine.py", "sloth/phases/outbound.py")
+COVERS = ("sloth/config/urls_and_certificates.py", "sloth/runtime/pulumi.py", "sloth/phases/hosts/proxy_and_cas.py")
 
 DISTRIBUTIONS = ("kubeadm", "k3s", "rke2")
 PASSWORD = 'p\'w "$(reboot)" \\ é🦥\x7f\n0123'

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.artifacts.layout import Variant
+from sloth.artifacts.mirror_layout import Variant
 from sloth.clouds.node_roles import roles_by_pool
 from sloth.model.step import Put
 from sloth.node_setup.credential_provider import credential_provider_needs

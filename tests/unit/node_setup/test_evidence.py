@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 
 
 def run(lines, status=200):

@@ -14,11 +14,11 @@ from sloth.model.spec import KubernetesSpec
 from sloth.model.step import Put
 from sloth.node_setup.audit_log import AUDIT_FOLDER, AUDIT_LOG, AUDIT_POLICY
 from sloth.node_setup.hardening import ADMISSION
-from sloth.operations.certificates.authority import create_ca
+from sloth.operations.certificates.generate_keys import create_ca
 from sloth.testing.contract import check_steps, sample_cluster
 from sloth.testing.script import rehearse
 
-COVERS = ("sloth/model/hardening.py", "sloth/operations/certificates/authority.py")
+COVERS = ("sloth/model/hardening.py", "sloth/operations/certificates/generate_keys.py")
 
 ALL = pytest.mark.parametrize("plugin", [*map(registry.distribution, ("kubeadm", "k3s", "rke2"))], ids=lambda each: each.name)
 KUBEADM = registry.distribution("kubeadm")

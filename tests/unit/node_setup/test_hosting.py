@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.model.spec import ClusterSpec, KubernetesSpec
 from sloth.model.step import Do, Put
-from sloth.node_setup.admin import Admin
-from sloth.node_setup.balancer import Front, render_balancer_config
+from sloth.node_setup.admin_access import Admin
+from sloth.node_setup.api_balancer import Front, render_balancer_config
+from sloth.node_setup.file_templates import HOSTING, merged
 from sloth.node_setup.registries import registries_steps, render_registries_yaml
-from sloth.node_setup.text import HOSTING, merged
-from sloth.node_setup.unit import Unit
+from sloth.node_setup.systemd_unit import Unit
 from tests.unit.distributions.kubeadm.clusters import cluster
 from tests.unit.node_setup.chains import forget_rules
 

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ConfigError, StepError
@@ -19,19 +19,19 @@ from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.model.step import Ask
 from sloth.node_setup.kube_proxy import kube_proxy_settings
-from sloth.node_setup.nodes import taints
+from sloth.node_setup.node_settings import taints
 from sloth.operations.health.phase_drift import KubernetesDrift
+from sloth.phases.kubernetes.await_ready import build_fingerprint_step
+from sloth.phases.kubernetes.node_services import KubeProxy
 from sloth.phases.leases import Leases
-from sloth.phases.node_services import KubeProxy
-from sloth.phases.settle import build_fingerprint_step
 from sloth.testing import rehearse
 from tests.unit.k3s_family.clusters import BOTH, K3S, NAMES, cluster, files
 
 COVERS = (
     "distributions/kubeadm/kube_proxy.py",
     "sloth/operations/health/phase_drift.py",
-    "sloth/phases/node_services.py",
-    "sloth/phases/settle.py",
+    "sloth/phases/kubernetes/node_services.py",
+    "sloth/phases/kubernetes/await_ready.py",
 )
 
 KUBEADM = registry.distribution("kubeadm")

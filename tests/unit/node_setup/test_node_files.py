@@ -6,7 +6,7 @@ from pathlib import Path, PurePosixPath
 
 import pytest
 
-from sloth.node_setup.text import HOSTING
+from sloth.node_setup.file_templates import HOSTING
 
 TESTS = Path(__file__).parents[2]
 

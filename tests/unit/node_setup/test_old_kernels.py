@@ -7,10 +7,14 @@ import subprocess
 
 import pytest
 
-from sloth.node_setup.updates import install_updates
+from sloth.node_setup.os_updates import install_updates
 from tests.tools import require
 
-COVERS = ("sloth/node_setup/files/update-kernels.sh", "sloth/node_setup/files/update-install.sh", "sloth/node_setup/updates.py")
+COVERS = (
+    "sloth/node_setup/files/update-kernels.sh",
+    "sloth/node_setup/files/update-install.sh",
+    "sloth/node_setup/os_updates.py",
+)
 
 RUNNING = os.uname().release  # apt asks the kernel itself
 pytestmark = pytest.mark.skipif(not re.fullmatch(r"\d+\.\d+\.\d[a-z0-9.+-]*", RUNNING), reason="no package can have this name")

@@ -7,7 +7,7 @@ from itertools import permutations
 import pytest
 
 from sloth.mesh import guests
-from sloth.node_setup.network import WAKE_KUBE_PROXY
+from sloth.node_setup.pod_network import WAKE_KUBE_PROXY
 from tests.unit.k3s_family.clusters import K3S, cluster, files
 
 COVERS = ("sloth/mesh/guests.py",)

@@ -9,19 +9,19 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import StepError
+from sloth.health.cluster_view import View
 from sloth.health.mesh import check_mesh
-from sloth.health.view import View
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say
 from sloth.model.step import Put, Result
 from sloth.node_setup.private_address import SCRIPT, ensure_private_address
 from sloth.phases.connect import _generate_host_keys
-from sloth.phases.mesh import Mesh
-from sloth.phases.private_address import repair_private_addresses
+from sloth.phases.hosts.private_address import repair_private_addresses
+from sloth.phases.mesh.configure import Mesh
 from sloth.testing.script import rehearse
 from tests.kube.addons.test_clouds import cluster_of, text
 
-COVERS = ("sloth/phases/private_address.py",)
+COVERS = ("sloth/phases/hosts/private_address.py",)
 
 ADDRESS, PEER, ROUTER = "10.110.0.2", "10.110.0.3", "10.110.0.1"
 QUESTION = "find the private address"

@@ -9,25 +9,25 @@ import yaml
 from sloth import registry
 from sloth.health import hosts
 from sloth.health.risks import SHUTDOWN_PROBE, check_graceful_shutdown
-from sloth.kube.workloads.verdict import read_state
+from sloth.kube.workloads.object_health import read_state
 from sloth.model.cloud import Catalogue, Size
 from sloth.model.facts import Facts
 from sloth.model.node import Profile
 from sloth.model.secret import Secret
 from sloth.model.step import Put
-from sloth.node_setup.nodes import kubelet_file, kubelet_settings
-from sloth.node_setup.reserve import LOGIND_FILE, SHUTDOWN, advise_memory_reserve
-from sloth.operations.autoscaler.template import build_node_template
-from sloth.phases.disk_space import build_disk_space_query
+from sloth.node_setup.kubelet_defaults import LOGIND_FILE, SHUTDOWN, advise_memory_reserve
+from sloth.node_setup.node_settings import kubelet_file, kubelet_settings
+from sloth.operations.autoscaler.node_template import build_node_template
 from sloth.phases.health_probe import build_health_view
-from sloth.phases.inventory import build_prepare_inventory_steps
+from sloth.phases.hosts.disk_space import build_disk_space_query
+from sloth.phases.hosts.inventory import build_prepare_inventory_steps
 from sloth.phases.leases import Leases
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, kubernetes
 from tests.unit.phases.driving import Driver
 
 COVERS = (
-    "sloth/operations/autoscaler/template.py",
-    "sloth/phases/inventory.py",
+    "sloth/operations/autoscaler/node_template.py",
+    "sloth/phases/hosts/inventory.py",
     "sloth/phases/health_probe.py",
     "sloth/health/risks.py",
 )

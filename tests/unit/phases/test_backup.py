@@ -7,7 +7,8 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup.manifest import Manifest
-from sloth.backup.record import (
+from sloth.backup.scripts import PROGRAM, RESTORE, SIGNING_KEY, UploadSettings
+from sloth.backup.state_entries import (
     Keys,
     UnfinishedRestore,
     get_current_keys,
@@ -15,8 +16,7 @@ from sloth.backup.record import (
     with_keys,
     with_unfinished_restore,
 )
-from sloth.backup.scripts import PROGRAM, RESTORE, SIGNING_KEY, UploadSettings
-from sloth.contracts.saves import require_backups
+from sloth.contracts.backup_capabilities import require_backups
 from sloth.errors import KubernetesError, StepError, UsageError
 from sloth.etcd.access import EtcdAccess
 from sloth.model.encryption import create_initial_encryption, parse
@@ -30,17 +30,17 @@ from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
 from sloth.operations.backup.phase_restore import RESTORED_MARKER, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
 from sloth.operations.backup.phase_schedule import ReadTimers, parse_timer_state
 from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
-from sloth.phases.backup_schedule import BackupKeys, BackupSchedule
+from sloth.phases.backup.schedule import BackupKeys, BackupSchedule
 from tests.unit.phases.driving import Driver, cluster, node
 
 COVERS = (
     "sloth/operations/backup/phase_restore.py",
     "sloth/operations/backup/phase_create.py",
-    "sloth/contracts/saves.py",
+    "sloth/contracts/backup_capabilities.py",
     "sloth/operations/backup/phase_verify.py",
     "sloth/operations/backup/phase_schedule.py",
     "sloth/operations/autoscaler/flow.py",
-    "sloth/phases/backup_schedule.py",
+    "sloth/phases/backup/schedule.py",
 )
 
 KEYS = Keys(certificate="CERT", key=Secret("the-key-that-opens"), signing_key=Secret("the-key-that-signs"), signing_public="PUB")

@@ -5,11 +5,11 @@ import pytest
 from sloth.errors import KubernetesError, StepError
 from sloth.model.phase import Each, UpdateRecord
 from sloth.model.step import Do
-from sloth.phases.control_plane import ControlPlane
+from sloth.phases.kubernetes.control_plane import ControlPlane
 from sloth.phases.prepare import Prepare
 from tests.unit.phases.orders import Named, Player, cluster
 
-COVERS = ("sloth/phases/control_plane.py",)
+COVERS = ("sloth/phases/kubernetes/control_plane.py",)
 
 PHASE = ControlPlane(Named())
 INFO = {"join_info": "info"}

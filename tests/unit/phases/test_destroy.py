@@ -7,8 +7,8 @@ import pytest
 from sloth.errors import MachinesError
 from sloth.model.phase import DestroyMachines, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.phases.clean import CleanHosts
 from sloth.phases.destroy import Destroy
+from sloth.phases.hosts.uninstall import CleanHosts
 from tests.unit.phases.driving import Driver
 from tests.unit.phases.orders import Player, cluster, lease
 

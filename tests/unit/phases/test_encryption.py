@@ -21,11 +21,11 @@ from sloth.model.secret import Secret
 from sloth.model.spec import KubernetesSpec
 from sloth.operations.recover.phase import RemoveDamagedMembers
 from sloth.operations.upgrade.phase_begin import BeginUpgrade
-from sloth.phases.encryption import EncryptionKey, EncryptSecrets
+from sloth.phases.kubernetes.encryption import EncryptionKey, EncryptSecrets
 from tests.unit.phases.orders import Named, Player, cluster
 
 COVERS = (
-    "sloth/phases/encryption.py",
+    "sloth/phases/kubernetes/encryption.py",
     "sloth/model/encryption.py",
     "sloth/cluster/target_filter.py",
     "sloth/operations/recover/phase.py",

@@ -7,11 +7,11 @@ import pytest
 
 from sloth.errors import StepError
 from sloth.model.facts import Facts
-from sloth.phases.host_addresses import build_address_query, check_host_addresses
+from sloth.phases.hosts.addresses import build_address_query, check_host_addresses
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_inspect import GOOD, inspect, text
 
-COVERS = ("sloth/phases/host_addresses.py",)
+COVERS = ("sloth/phases/hosts/addresses.py",)
 
 RACKS = [node(f"h-{number}", number, existing=True, address=f"rack{number}") for number in (1, 2)]
 PRIVATE = node("h-1", 1, existing=True, private_address="192.0.2.77")

@@ -8,20 +8,20 @@ from sloth.model.facts import Facts
 from sloth.model.phase import Say
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Put
-from sloth.node_setup.inventory import format_owner_line
-from sloth.node_setup.outbound import OUTBOUND_FILES
-from sloth.phases.clean import CleanHosts
+from sloth.node_setup.host_inventory import format_owner_line
+from sloth.node_setup.proxy_and_certificates import OUTBOUND_FILES
+from sloth.phases.host_ownership import build_host_ownership_query, find_host_conflicts
 from sloth.phases.host_requirements import list_host_problems
-from sloth.phases.host_use import build_host_ownership_query, find_host_conflicts
+from sloth.phases.hosts.uninstall import CleanHosts
 from sloth.phases.prepare import Prepare
 from sloth.testing.contract import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
 
 COVERS = (
-    "sloth/phases/host_use.py",
+    "sloth/phases/host_ownership.py",
     "sloth/node_setup/files/host-use.sh",
     "sloth/phases/host_requirements.py",
-    "sloth/phases/inventory.py",
+    "sloth/phases/hosts/inventory.py",
 )
 
 HOST = node("w-1", existing=True)

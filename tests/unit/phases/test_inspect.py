@@ -12,7 +12,7 @@ from sloth.errors import ConnectError, ManyErrors, StepError
 from sloth.model.facts import Facts
 from sloth.model.phase import Say
 from sloth.model.step import Result
-from sloth.node_setup.network import pod_network_steps
+from sloth.node_setup.pod_network import pod_network_steps
 from sloth.phases.host_requirements import list_host_problems
 from sloth.phases.inspect import Inspect, build_inspection_script, parse_inspection_facts
 from sloth.testing.contract import reads_only

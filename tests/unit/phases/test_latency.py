@@ -8,11 +8,11 @@ from sloth.errors import KubernetesError
 from sloth.model.phase import Say
 from sloth.model.spec import KubernetesSpec
 from sloth.model.step import Ask, Result
-from sloth.phases.latency import Latency, check_latencies, parse_ping_times
+from sloth.phases.mesh.latency import Latency, check_latencies, parse_ping_times
 from sloth.testing.contract import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
 
-COVERS = ("sloth/phases/latency.py",)
+COVERS = ("sloth/phases/mesh/latency.py",)
 
 PING = "rtt min/avg/max/mdev = 0.9/{}/{}/0.1 ms"
 

@@ -4,11 +4,11 @@ import pytest
 
 from sloth.errors import KubernetesError, StepError
 from sloth.model.phase import Each, UpdateRecord
-from sloth.phases.leave_check import LeaveCheck
+from sloth.phases.nodes.leave_check import LeaveCheck
 from tests.unit.phases.orders import cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/phases/leave_check.py", "sloth/phases/quorum.py")
+COVERS = ("sloth/phases/nodes/leave_check.py", "sloth/phases/kubernetes/quorum.py")
 
 NAMES = ("cp-1", "cp-2", "cp-3", "work-1")
 STATES = dict.fromkeys(NAMES, "joined")

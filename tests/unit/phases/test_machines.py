@@ -11,12 +11,12 @@ from sloth.model.plan import Plan
 from sloth.model.recorded_machine import dump_machine
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
-from sloth.phases.clean import record_host_logins
-from sloth.phases.machines import Machines, build_machine_request, build_node
-from sloth.phases.survey import Survey, list_provider_names
+from sloth.phases.find_machines import Survey, list_provider_names
+from sloth.phases.hosts.uninstall import record_host_logins
+from sloth.phases.machines.create import Machines, build_machine_request, build_node
 from tests.unit.phases.orders import Player, cluster, lease
 
-COVERS = ("sloth/phases/machines.py", "sloth/phases/survey.py")
+COVERS = ("sloth/phases/machines/create.py", "sloth/phases/find_machines.py")
 
 
 def make_key(comment):

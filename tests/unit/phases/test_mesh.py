@@ -11,15 +11,15 @@ from sloth.mesh.wireguard import sort_peer_names
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Put, Result
-from sloth.phases.mesh import Mesh
+from sloth.phases.mesh.configure import Mesh
 from tests.unit.phases.driving import Driver, cluster, node
 
 COVERS = (
-    "sloth/phases/mesh.py",
-    "sloth/mesh/host.py",
+    "sloth/phases/mesh/configure.py",
+    "sloth/mesh/node_steps.py",
     "sloth/mesh/wireguard.py",
-    "sloth/mesh/probe.py",
-    "sloth/phases/mesh_check.py",
+    "sloth/mesh/pair_diagnosis.py",
+    "sloth/phases/mesh/check.py",
 )
 
 
@@ -296,7 +296,7 @@ def test_unchanged_inputs_need_no_files_to_be_rendered(monkeypatch):
     fleet = Fleet("n-1", "n-2", "n-3")
     noted = {name: {"mesh.inputs": host.inputs} for name, host in fleet.hosts.items()}
     with monkeypatch.context() as patched:
-        patched.setattr("sloth.phases.mesh.peer_files", None)
+        patched.setattr("sloth.phases.mesh.configure.peer_files", None)
         assert fleet.up("n-1", "n-2", "n-3", facts=noted).changed == frozenset()
     assert fleet.up("n-1", "n-2", facts=noted).changed == {"n-1", "n-2"}
 

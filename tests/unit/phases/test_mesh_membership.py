@@ -13,16 +13,23 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sloth.mesh import wireguard
-from sloth.mesh.host import MAX_SEPARATE_PEER_FILES, UNCHANGED, edit_peers, parse_peers, read_peer_digests, update_peer_files
 from sloth.mesh.layout import Layout
 from sloth.mesh.membership import build_inputs_fact, group_outdated_nodes, read_view_digest
+from sloth.mesh.node_steps import (
+    MAX_SEPARATE_PEER_FILES,
+    UNCHANGED,
+    edit_peers,
+    parse_peers,
+    read_peer_digests,
+    update_peer_files,
+)
 from sloth.mesh.wireguard import MeshView, files_digest, peer_files
 from sloth.model.secret import Secret
-from sloth.phases.mesh import Mesh, build_mesh_view
+from sloth.phases.mesh.configure import Mesh, build_mesh_view
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_mesh import Host
 
-COVERS = ("sloth/mesh/membership.py", "sloth/mesh/layout.py", "sloth/mesh/host.py", "sloth/phases/mesh.py")
+COVERS = ("sloth/mesh/membership.py", "sloth/mesh/layout.py", "sloth/mesh/node_steps.py", "sloth/phases/mesh/configure.py")
 
 
 class NotingHost(Host):

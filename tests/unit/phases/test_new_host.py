@@ -8,16 +8,16 @@ import pytest
 
 from sloth.errors import StepError
 from sloth.model.facts import Facts
-from sloth.model.host_needs import get_host_needs
+from sloth.model.host_requirements import get_host_needs
 from sloth.model.node import Profile
 from sloth.model.phase import Say
 from sloth.phases.host_requirements import list_required_ports
+from sloth.phases.hosts.preflight import build_preflight_query, check_new_host
 from sloth.phases.inspect import build_inspection_script
-from sloth.phases.new_host import build_preflight_query, check_new_host
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_inspect import GOOD, Bare, inspect, text
 
-COVERS = ("sloth/phases/new_host.py", "sloth/phases/new_host.sh", "sloth/model/host_needs.py")
+COVERS = ("sloth/phases/hosts/preflight.py", "sloth/phases/hosts/new_host.sh", "sloth/model/host_requirements.py")
 
 CONTROL = node("c-1", role="control-plane")
 WORKER = node("w-1")

@@ -7,11 +7,11 @@ import pytest
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say
-from sloth.operations.certificates.phase_secrets_key import RotateDistributionKeys
+from sloth.operations.certificates.phase_encryption_key import RotateDistributionKeys
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/operations/certificates/phase_secrets_key.py",)
+COVERS = ("sloth/operations/certificates/phase_encryption_key.py",)
 
 SERVERS = ("cp-1", "cp-2", "cp-3")
 WELL = {1: "well", 2: "well", 3: "well"}

@@ -11,9 +11,9 @@ from sloth.kube import Client, threads
 from sloth.kube.connection import Connection
 from sloth.kube.wire import Answer
 from sloth.kube.workloads.drain_rules import Rules
-from sloth.phases.successors import wait_for_daemon_sets
+from sloth.phases.nodes.await_replacements import wait_for_daemon_sets
 
-COVERS = ("sloth/kube/_async/pacing.py", "sloth/phases/successors.py")
+COVERS = ("sloth/kube/_async/pacing.py", "sloth/phases/nodes/await_replacements.py")
 
 STARTUP = 8  # seconds from a pod's creation until it is Ready
 NEVER = float("inf")

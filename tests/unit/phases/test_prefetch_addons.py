@@ -5,12 +5,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.catalogue.choice import list_default_addons
+from sloth.addon_manager.selection import list_default_addons
 from sloth.cluster.up import list_up_phases
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec
-from sloth.phases.addons import Addons, PrefetchAddons
+from sloth.phases.addons.apply import Addons, PrefetchAddons
 from tests.unit.phases.orders import cluster
 
 COVERS = ("sloth/cluster/up.py",)

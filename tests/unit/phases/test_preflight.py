@@ -9,10 +9,10 @@ from sloth.model.node import Machine
 from sloth.model.phase import ChoosePlacements as Choose
 from sloth.model.phase import Say, SurveyMachines, UpdateRecord
 from sloth.model.plan import Plan
-from sloth.phases.preflight import Preflight
+from sloth.phases.machines.preflight import Preflight
 from tests.unit.phases.orders import Player, cluster, lease
 
-COVERS = ("sloth/phases/preflight.py",)
+COVERS = ("sloth/phases/machines/preflight.py",)
 
 PLACE = {"size": "s", "location": "l", "image": "i"}
 

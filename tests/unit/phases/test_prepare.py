@@ -7,12 +7,12 @@ import pytest
 from sloth.model.facts import Facts
 from sloth.model.phase import Each
 from sloth.model.step import Do, Put, Upload
-from sloth.node_setup.history import history_steps
+from sloth.node_setup.metrics_history import history_steps
+from sloth.phases.completion_marker import digest_steps
 from sloth.phases.prepare import STAMP, Prepare, list_managed_paths
-from sloth.phases.stamp import digest_steps
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/phases/prepare.py", "sloth/node_setup/history.py")
+COVERS = ("sloth/phases/prepare.py", "sloth/node_setup/metrics_history.py")
 
 HISTORY = {"stamp.history": f"{digest_steps(history_steps())} ok"}
 

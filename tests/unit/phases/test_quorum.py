@@ -9,17 +9,17 @@ from sloth.etcd.access import EtcdAccess
 from sloth.etcd.members import Member
 from sloth.model.phase import Api, DeleteMachines, Each, Say
 from sloth.model.plan import Plan
-from sloth.phases.control_plane import ControlPlane
-from sloth.phases.quorum import guard_temporary_stop
-from sloth.phases.remove_nodes import RemoveNodes
+from sloth.phases.kubernetes.control_plane import ControlPlane
+from sloth.phases.kubernetes.quorum import guard_temporary_stop
+from sloth.phases.nodes.remove import RemoveNodes
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
 COVERS = (
-    "sloth/phases/quorum.py",
-    "sloth/phases/remove_nodes.py",
+    "sloth/phases/kubernetes/quorum.py",
+    "sloth/phases/nodes/remove.py",
     "sloth/etcd/quorum.py",
     "sloth/etcd/members.py",
-    "sloth/phases/control_plane.py",
+    "sloth/phases/kubernetes/control_plane.py",
     "sloth/phases/pod_security.py",
 )
 

@@ -9,10 +9,10 @@ from sloth.etcd.access import EtcdAccess
 from sloth.model.node import Login
 from sloth.model.phase import Api, Each, MakeMachines, Say, SurveyMachines, Together, UseLogins
 from sloth.model.step import Result, Wait
-from sloth.phases.reboot import Reboot
+from sloth.phases.nodes.reboot import Reboot
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/phases/reboot.py", "sloth/phases/quorum.py", "sloth/etcd/steps.py")
+COVERS = ("sloth/phases/nodes/reboot.py", "sloth/phases/kubernetes/quorum.py", "sloth/etcd/steps.py")
 
 ACCESS = EtcdAccess(cacert="/ca", cert="/cert", key="/key", data_dir="/var/lib/etcd")
 GONE = ConnectError("connect/refused", "work-1 does not respond", hint="sloth up")

@@ -6,20 +6,20 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.cluster import down_action
+from sloth.cluster.controller_resources import CloudResources, Disk, FindCloudResources, Release
 from sloth.cluster.down import list_down_phases
-from sloth.cluster.release import CloudResources, Disk, FindCloudResources, Release
 from sloth.errors import ConnectError, KubernetesError
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.phase import Api
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec
-from sloth.phases.addons import Addons
-from sloth.phases.tools import Tools
+from sloth.phases.addons.apply import Addons
+from sloth.phases.dependencies import Tools
 from tests.unit.clouds.toy import TOY
 from tests.unit.phases.orders import Player, cluster
 
-COVERS = ("sloth/cluster/down_action.py", "sloth/cluster/release.py", "sloth/cluster/down.py")
+COVERS = ("sloth/cluster/down_action.py", "sloth/cluster/controller_resources.py", "sloth/cluster/down.py")
 
 DATA = Disk(name="pvc-1", handle="7", driver="csi.toy", claim=("shop", "data"), size="10Gi", stays=False)
 KEPT = replace(DATA, name="pvc-2", handle="8", claim=("shop", "kept"), stays=True)

@@ -8,17 +8,17 @@ from sloth.errors import ConnectError, CredentialsError, KubernetesError, StepEr
 from sloth.model.phase import Api, DeleteMachines, Each, Say, UpdateRecord, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.step import Do
-from sloth.phases.remove_nodes import RemoveNodes
-from sloth.phases.server import find_working_server
+from sloth.phases.find_server import find_working_server
+from sloth.phases.nodes.remove import RemoveNodes
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
 COVERS = (
-    "sloth/phases/remove_nodes.py",
+    "sloth/phases/nodes/remove.py",
     "sloth/phases/leaving_nodes.py",
-    "sloth/phases/quorum.py",
-    "sloth/phases/server.py",
+    "sloth/phases/kubernetes/quorum.py",
+    "sloth/phases/find_server.py",
     "sloth/phases/pod_security.py",
-    "sloth/phases/clean.py",
+    "sloth/phases/hosts/uninstall.py",
 )
 
 PHASE = RemoveNodes(Named(), login_for)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import with_unfinished_restore
+from sloth.backup.state_entries import with_unfinished_restore
 from sloth.model.spec import NetworkSpec
 from sloth.operations.backup.phase_restore import RestoreData
 from sloth.operations.backup.pod_cidrs import delete_nodes_with_old_cidr

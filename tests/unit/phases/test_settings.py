@@ -8,11 +8,11 @@ from sloth.errors import KubernetesError, StepError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say
 from sloth.model.secret import Secret
-from sloth.phases.settings import Settings
+from sloth.phases.kubernetes.settings import Settings
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/phases/settings.py",)
+COVERS = ("sloth/phases/kubernetes/settings.py",)
 
 WELL = {1: "well", 2: "well", 3: "well"}
 

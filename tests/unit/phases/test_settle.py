@@ -7,11 +7,11 @@ import pytest
 from sloth.model.facts import Facts
 from sloth.model.phase import Each
 from sloth.model.step import Do
-from sloth.phases.settle import STAMP, ClusterServices, build_fingerprint_step
-from sloth.phases.stamp import digest_steps
+from sloth.phases.completion_marker import digest_steps
+from sloth.phases.kubernetes.await_ready import STAMP, ClusterServices, build_fingerprint_step
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/phases/settle.py",)
+COVERS = ("sloth/phases/kubernetes/await_ready.py",)
 
 
 class Settling:

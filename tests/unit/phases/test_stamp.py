@@ -8,10 +8,10 @@ import pytest
 
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Retry, Upload, Wait
-from sloth.phases import stamp
-from sloth.phases.stamp import VERIFY, digest_steps, with_stamp
+from sloth.phases import completion_marker
+from sloth.phases.completion_marker import VERIFY, digest_steps, with_stamp
 
-COVERS = ("sloth/phases/stamp.py",)
+COVERS = ("sloth/phases/completion_marker.py",)
 
 STEPS = [
     Do(title="a", run="true", env={"TOKEN": Secret("token-of-the-test")}),
@@ -80,7 +80,7 @@ def host(tmp_path, monkeypatch):
     folder = tmp_path / "stamps"
 
     def run(text):
-        text = text.replace(stamp.FOLDER, str(folder))
+        text = text.replace(completion_marker.FOLDER, str(folder))
         done = subprocess.run(["sh", "-s"], input=text, capture_output=True, text=True, check=True)
         assert done.stderr == ""
         return done.stdout
@@ -121,12 +121,14 @@ def test_a_stage_takes_its_old_stamp_away_first(host):
     assert begin.title == "begin prepare"
     run(begin.run)
     assert run(VERIFY) == ""
-    assert subprocess.run(["sh", "-c", begin.unless.replace(stamp.FOLDER, "/nowhere")], check=False).returncode == 0
+    assert subprocess.run(["sh", "-c", begin.unless.replace(completion_marker.FOLDER, "/nowhere")], check=False).returncode == 0
 
 
 def test_a_stage_whose_file_is_missing_is_not_stamped(host):
     run, _, folder = host
     *_, end = with_stamp("x", [], [str(folder / "missing")])
-    done = subprocess.run(["sh", "-c", end.run.replace(stamp.FOLDER, str(folder / "stamps"))], capture_output=True, check=False)
+    done = subprocess.run(
+        ["sh", "-c", end.run.replace(completion_marker.FOLDER, str(folder / "stamps"))], capture_output=True, check=False
+    )
     assert done.returncode != 0
     assert run(VERIFY) == ""

@@ -5,12 +5,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.phases.start_addons import StartAddons
+from sloth.phases.addons.start import StartAddons
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 from tests.unit.distributions.kubeadm.run import run
 from tests.unit.phases.test_prefetch_addons import running
 
-COVERS = ("sloth/phases/start_addons.py",)
+COVERS = ("sloth/phases/addons/start.py",)
 
 READ = "read the number of DNS replicas"
 

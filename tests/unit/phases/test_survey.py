@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from sloth.model.node import Machine
 from sloth.model.phase import SurveyMachines
-from sloth.phases.survey import Survey
+from sloth.phases.find_machines import Survey
 from tests.unit.phases.orders import Player, cluster, lease
 
-COVERS = ("sloth/phases/survey.py",)
+COVERS = ("sloth/phases/find_machines.py",)
 
 
 def test_every_provider_is_asked_once_and_only_asked():

@@ -4,11 +4,11 @@ import pytest
 
 from sloth.errors import KubernetesError, StepError
 from sloth.etcd.members import Member
-from sloth.operations.backup.phase_single_member import CheckSurvivorQuorum
+from sloth.operations.backup.phase_quorum_check import CheckSurvivorQuorum
 from tests.unit.phases.orders import Named, Player, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/operations/backup/phase_single_member.py", "sloth/etcd/quorum.py", "sloth/etcd/members.py")
+COVERS = ("sloth/operations/backup/phase_quorum_check.py", "sloth/etcd/quorum.py", "sloth/etcd/members.py")
 
 START = cluster("cp-1", "cp-2", "cp-3", states={"cp-1": "joined"})
 

@@ -9,11 +9,11 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Api, Each, Say
 from sloth.operations.recover.phase import RemoveDamagedMembers
-from sloth.phases.server import find_working_server
+from sloth.phases.find_server import find_working_server
 from tests.unit.phases.orders import Named, Player, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/operations/recover/phase.py", "sloth/phases/server.py")
+COVERS = ("sloth/operations/recover/phase.py", "sloth/phases/find_server.py")
 
 NAMES = ("cp-1", "cp-2", "cp-3")
 STATES = dict.fromkeys(NAMES, "joined")

@@ -10,16 +10,16 @@ from sloth.model.facts import Facts
 from sloth.model.join_tokens import JoinTokens, parse_join_tokens
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.operations.certificates.phase_tokens import RotateTokens
-from sloth.operations.state.later_keys import with_fresh_join_tokens
+from sloth.operations.certificates.phase_join_tokens import RotateTokens
+from sloth.operations.state.rollback_keys import with_fresh_join_tokens
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
 COVERS = (
     "sloth/model/join_tokens.py",
     "sloth/certificates/renew.py",
-    "sloth/operations/certificates/phase_tokens.py",
-    "sloth/operations/state/later_keys.py",
+    "sloth/operations/certificates/phase_join_tokens.py",
+    "sloth/operations/state/rollback_keys.py",
 )
 
 SERVERS = ("cp-1", "cp-2", "cp-3")

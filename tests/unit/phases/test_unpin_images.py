@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.contracts.delivery import PINNED, RELEASED
+from sloth.contracts.artifact_delivery import PINNED, RELEASED
 from sloth.model.facts import Facts, Untouched
 from sloth.model.record import NodeRecord
-from sloth.phases.disk_space import estimate_missing_artifact_size
-from sloth.phases.unpin_images import UnpinImages
+from sloth.phases.hosts.disk_space import estimate_missing_artifact_size
+from sloth.phases.hosts.unpin_images import UnpinImages
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, VERSION, cluster
 from tests.unit.phases.driving import Driver
 
-COVERS = ("sloth/phases/unpin_images.py", "sloth/phases/disk_space.py")
+COVERS = ("sloth/phases/hosts/unpin_images.py", "sloth/phases/hosts/disk_space.py")
 
 OLD, CURRENT = "registry.k8s.io/kube-proxy:v1.35.4", f"registry.k8s.io/kube-proxy:{VERSION}"
 TRAEFIK, TWIN = "docker.io/library/traefik:v3.7.1", "docker.io/library/traefik@sha256:1"

@@ -13,27 +13,27 @@ from sloth.model.kube_proxy import KubeProxySpec
 from sloth.model.secret import Secret
 from sloth.model.spec import NetworkSpec
 from sloth.model.step import Ask, Wait
-from sloth.phases import mesh_check
-from sloth.phases.encryption import EncryptionKey
-from sloth.phases.harden import Harden
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import with_resolved_mtu
-from sloth.phases.node_services import KubeProxy
+from sloth.phases.kubernetes.await_ready import ClusterServices, build_fingerprint_step
+from sloth.phases.kubernetes.encryption import EncryptionKey
+from sloth.phases.kubernetes.harden import Harden
+from sloth.phases.kubernetes.node_services import KubeProxy
+from sloth.phases.kubernetes.workers import Workers
+from sloth.phases.mesh import check
+from sloth.phases.mesh.configure import with_resolved_mtu
 from sloth.phases.prepare import Prepare
-from sloth.phases.settle import ClusterServices, build_fingerprint_step
-from sloth.phases.silence import continue_without_unreachable
-from sloth.phases.workers import Workers
+from sloth.phases.unreachable import continue_without_unreachable
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, facts, kubernetes
 from tests.unit.phases.driving import Driver
 
 COVERS = (
-    "sloth/phases/silence.py",
-    "sloth/phases/node_services.py",
-    "sloth/phases/harden.py",
-    "sloth/phases/settle.py",
-    "sloth/phases/encryption.py",
-    "sloth/phases/workers.py",
-    "sloth/phases/mesh_check.py",
+    "sloth/phases/unreachable.py",
+    "sloth/phases/kubernetes/node_services.py",
+    "sloth/phases/kubernetes/harden.py",
+    "sloth/phases/kubernetes/await_ready.py",
+    "sloth/phases/kubernetes/encryption.py",
+    "sloth/phases/kubernetes/workers.py",
+    "sloth/phases/mesh/check.py",
 )
 
 SEED = Secret("ab" * 32, known=False)
@@ -135,7 +135,7 @@ def test_the_mtu_does_not_grow_while_the_narrowest_link_may_be_out_of_sight(sile
 
 def test_a_silent_peer_is_noted_as_the_mesh_script_notes_one_that_passed(tmp_path):
     view = MeshView(nodes=(), keys={}, seed=SEED, port=51820, mtu=1420)
-    run = mesh_check._build_skip_peers_step(["off", "never-a-peer"], view).run
+    run = check._build_skip_peers_step(["off", "never-a-peer"], view).run
     run = run.replace(view.layout.peers, str(tmp_path)).replace("/run/sloth", str(tmp_path))
     (tmp_path / "off.conf").write_text("peer")
     subprocess.run(["sh", "-c", f"{run} && {run}"], check=True)

@@ -3,12 +3,12 @@
 from dataclasses import replace
 
 from sloth.model.facts import Facts
-from sloth.operations.upgrade.phase_look import INSPECTION_FACT, read_inspection
-from sloth.phases.rolling.checks import check_pool_limits, map_pool_limits
-from sloth.phases.rolling.finding import get_severity_label
+from sloth.operations.upgrade.phase_inspect import INSPECTION_FACT, read_inspection
+from sloth.phases.nodes.rolling.checks import check_pool_limits, map_pool_limits
+from sloth.phases.nodes.rolling.finding import get_severity_label
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/phases/rolling/checks.py", "sloth/operations/upgrade/phase_look.py")
+COVERS = ("sloth/phases/nodes/rolling/checks.py", "sloth/operations/upgrade/phase_inspect.py")
 
 
 def seen(*, share="2", **nodes):

@@ -11,7 +11,7 @@ from sloth.cluster.target_filter import limit_phases_to_targets
 from sloth.config.load import load
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, ConnectError, UsageError
-from sloth.health.view import View
+from sloth.health.cluster_view import View
 from sloth.health.virtual_ip import check_virtual_ip
 from sloth.model.facts import Facts
 from sloth.model.phase import BalanceApi, PublishDns
@@ -21,10 +21,10 @@ from sloth.model.step import Put
 from sloth.model.virtual_ip import VirtualIpSpec
 from sloth.node_setup.virtual_ip import SCRIPT
 from sloth.operations.health.phase_drift import VirtualIpDrift
-from sloth.phases.dns import Dns
 from sloth.phases.inspect import Inspect
-from sloth.phases.kubeconfig import Kubeconfig
-from sloth.phases.virtual_ip import VirtualIp, plan_routers
+from sloth.phases.kubernetes.kubeconfig import Kubeconfig
+from sloth.phases.kubernetes.virtual_ip import VirtualIp, plan_routers
+from sloth.phases.machines.dns import Dns
 from sloth.phases.virtual_ip_check import CheckVirtualIp, read_virtual_ip_facts
 from tests.unit.k3s_family import clusters
 from tests.unit.phases.driving import Driver
@@ -34,8 +34,8 @@ COVERS = (
     "sloth/health/virtual_ip.py",
     "sloth/model/virtual_ip.py",
     "sloth/node_setup/virtual_ip.py",
-    "sloth/phases/virtual_ip.py",
-    "sloth/phases/dns.py",
+    "sloth/phases/kubernetes/virtual_ip.py",
+    "sloth/phases/machines/dns.py",
     "sloth/phases/virtual_ip_check.py",
     "sloth/operations/health/phase_drift.py",
     "sloth/cluster/target_filter.py",

@@ -6,25 +6,25 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
 from sloth.clouds.user_data import render_user_data
 from sloth.errors import ConfigError
 from sloth.model.facts import Facts
 from sloth.model.step import Put
-from sloth.phases.addons import Addons
-from sloth.phases.cloud_filter import cloud_filter_steps
+from sloth.phases.addons.apply import Addons
+from sloth.phases.addons.keyless import skip_addons_lacking_identity
+from sloth.phases.completion_marker import digest_steps
 from sloth.phases.host_setup import SetUpNewHosts
-from sloth.phases.keyless_addons import skip_addons_lacking_identity
-from sloth.phases.machines import build_machine_request
-from sloth.phases.nat import nat_steps
-from sloth.phases.stamp import digest_steps
-from sloth.pulumi.layout import build_placement_settings
+from sloth.phases.hosts.cloud_filter import cloud_filter_steps
+from sloth.phases.hosts.nat import nat_steps
+from sloth.phases.machines.create import build_machine_request
+from sloth.pulumi.stack_layout import build_placement_settings
 from tests.kube.addons.test_clouds import addon_spec, cluster_of, of, rendered
 from tests.unit.autoscaler.test_spec import problems
 
 COVERS = (
-    "sloth/phases/cloud_filter.py",
-    "sloth/phases/keyless_addons.py",
+    "sloth/phases/hosts/cloud_filter.py",
+    "sloth/phases/addons/keyless.py",
     "sloth/clouds/user_data.py",
     "sloth/phases/host_setup.py",
 )

@@ -4,22 +4,22 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.clouds.capacity_refusals import Choice, with_refused_choices
 from sloth.clouds.images import Images
-from sloth.clouds.refusals import Choice, with_refused_choices
 from sloth.errors import ConfigError, MachinesError
 from sloth.model.cloud import Found, PriceList
 from sloth.model.managed import Seen, SeenCluster, SeenPool
 from sloth.model.record import Record
-from sloth.pulumi import layout, machines
-from sloth.pulumi.capacity import clean_up_refused_servers
+from sloth.pulumi import machines, stack_layout
+from sloth.pulumi.capacity_cleanup import clean_up_refused_servers
 from sloth.pulumi.events import Change, Report
-from sloth.pulumi.managed import PulumiManagedService
-from sloth.pulumi.placing import place_nodes
+from sloth.pulumi.managed_cluster import PulumiManagedService
+from sloth.pulumi.node_placement import place_nodes
 from sloth.pulumi.stack import PulumiStack
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 from tests.unit.pulumi.test_machines import Run
 
-COVERS = ("sloth/clouds/faults.py", "sloth/clouds/images.py")
+COVERS = ("sloth/clouds/availability_errors.py", "sloth/clouds/images.py")
 
 FULL = MachinesError("cloud/capacity", "no capacity available", hint="sloth up")
 VOLUMES = [{"name": "data", "size": "10Gi"}]
@@ -33,7 +33,7 @@ def clear(created, state, *, failed=None, existing=(), dependencies=()):
     stack = SimpleNamespace(
         state=lambda: {"resources": resources}, destroy=deleted.extend, engine=SimpleNamespace(cloud="toy", faults=(), emit=repr)
     )
-    plan = SimpleNamespace(servers=[layout.build_server_plan(name, PLACEMENT, None) for name in ("w-1", "w-2")])
+    plan = SimpleNamespace(servers=[stack_layout.build_server_plan(name, PLACEMENT, None) for name in ("w-1", "w-2")])
     found = [Found(kind="server", id=name, name=name, node=name) for name in existing]
     changes = {name: Change(token="toy", name=name, action="create", urn=name) for name in created}
     report = Report(changes=changes, failed={"w-1": "no capacity", **(failed or {})})

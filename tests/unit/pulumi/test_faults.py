@@ -9,8 +9,8 @@ import pytest
 from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.model.secret import Secret
-from sloth.pulumi import faults
-from sloth.pulumi.faults import classify_error_text, translate_failure
+from sloth.pulumi import error_translation
+from sloth.pulumi.error_translation import classify_error_text, translate_failure
 
 TEXTS = [
     # the engine
@@ -111,12 +111,12 @@ CLOUDS = [name for name in registry.names("providers") if isinstance(registry.pr
 def test_every_clouds_patterns_are_of_known_kinds(name):
     for pattern, kind, _ in registry.provider(name).faults:
         re.compile(pattern)
-        assert kind in faults._ERRORS, f"{pattern}: {kind}"
+        assert kind in error_translation._ERRORS, f"{pattern}: {kind}"
 
 
 def test_every_kind_that_is_no_surprise_has_a_hint():
-    assert {kind for _, kind, hint in faults._COMMON if not hint} <= set(faults._HINTS)
-    assert set(faults._HINTS) < set(faults._ERRORS)
+    assert {kind for _, kind, hint in error_translation._COMMON if not hint} <= set(error_translation._HINTS)
+    assert set(error_translation._HINTS) < set(error_translation._ERRORS)
 
 
 def test_a_size_that_the_free_plan_of_aws_refuses_names_one_that_it_takes():

@@ -14,22 +14,22 @@ from functools import partial
 import pytest
 
 from sloth import registry
-from sloth.artifacts import ensure
-from sloth.artifacts.entries import dump_index, to_index_entry
-from sloth.artifacts.fetch import Http
-from sloth.artifacts.layout import Variant
-from sloth.artifacts.lock import read_lock
+from sloth.artifacts import provisioning
+from sloth.artifacts.http_download import Http
+from sloth.artifacts.index_format import dump_index, to_index_entry
+from sloth.artifacts.lock_file import read_lock
+from sloth.artifacts.mirror_layout import Variant
 from sloth.contracts.cloud import Cloud, Sdk
 from sloth.errors import ConfigError, MachinesError, StateError
 from sloth.files.paths import cache_dir
 from sloth.install_hints import suggest_extra_install
-from sloth.operations.doctor import clouds
+from sloth.operations.doctor import cloud_checks
 from sloth.operations.doctor.finding import Context
-from sloth.pulumi import install, plugins, tool
+from sloth.pulumi import cli_binary, install, plugins
 from tests.unit.artifacts.test_upstream import tar_gz
 from tests.unit.artifacts.web import running
 
-COVERS = ("sloth/operations/doctor/finding.py", "sloth/operations/doctor/clouds.py")
+COVERS = ("sloth/operations/doctor/finding.py", "sloth/operations/doctor/cloud_checks.py")
 
 SDK = Sdk(module="pulumi_toy", plugin="toy", extra="toy")
 PROGRAM = b"#!/bin/sh\necho v3.259.0\n"
@@ -44,7 +44,7 @@ def home(tmp_path, monkeypatch):
     monkeypatch.delenv("PULUMI_DEBUG_PROVIDERS", raising=False)
     monkeypatch.delenv(install.MIRROR, raising=False)
     (tmp_path / "bin").mkdir()
-    tool.read_cli_version.cache_clear()
+    cli_binary.read_cli_version.cache_clear()
     return install.get_pulumi_home()
 
 
@@ -81,11 +81,11 @@ def mirror(tmp_path, monkeypatch):
 
 def test_the_engine_comes_from_a_mirror_and_is_found(mirror):
     with pytest.raises(MachinesError) as caught:
-        tool.find_cli(cache_dir())
+        cli_binary.find_cli(cache_dir())
     assert (caught.value.code, caught.value.hint) == ("engine/no-cli", "sloth doctor --fix")
-    mirror(tool.build_cli_need())
+    mirror(cli_binary.build_cli_need())
     path = install.install_pulumi_cli()
-    assert tool.find_cli(cache_dir()) == (str(path), tool.VERSION)
+    assert cli_binary.find_cli(cache_dir()) == (str(path), cli_binary.VERSION)
     assert path.read_bytes() == PROGRAM
     assert os.access(path, os.X_OK)
     assert [each.name for each in path.parent.iterdir() if each.is_file()] == [path.name]
@@ -94,10 +94,10 @@ def test_the_engine_comes_from_a_mirror_and_is_found(mirror):
 
 
 def test_a_file_that_is_not_what_the_mirror_says_is_refused(mirror):
-    mirror(tool.build_cli_need(), content=PROGRAM + b"# and more\n")
+    mirror(cli_binary.build_cli_need(), content=PROGRAM + b"# and more\n")
     with pytest.raises(MachinesError):
         install.install_pulumi_cli()
-    assert not tool.get_pinned_cli_path(cache_dir()).exists()
+    assert not cli_binary.get_pinned_cli_path(cache_dir()).exists()
 
 
 def test_a_plugin_comes_from_a_mirror_to_where_the_engine_looks(mirror, sdk, home):
@@ -116,7 +116,7 @@ def test_a_plugin_comes_from_a_mirror_to_where_the_engine_looks(mirror, sdk, hom
 
 
 def test_a_plugin_that_the_mirror_has_not_is_named(mirror, sdk):
-    mirror(tool.build_cli_need())
+    mirror(cli_binary.build_cli_need())
     with pytest.raises(MachinesError) as caught:
         install.install_plugin(sdk)
     assert caught.value.code == "engine/plugin-not-had"
@@ -163,7 +163,7 @@ def release(sdk, monkeypatch):
         here = [replace(need, **{at: getattr(need, at).replace("https://github.com", web.url) for at in ("url", "checksum_url")})]
         monkeypatch.setenv("no_proxy", "127.0.0.1")
         monkeypatch.setattr(plugins, "build_plugin_need", lambda _: here[0])
-        monkeypatch.setattr(ensure, "Http", partial(Http, schemes=frozenset({"http"}), pause=0, timeout=5))
+        monkeypatch.setattr(provisioning, "Http", partial(Http, schemes=frozenset({"http"}), pause=0, timeout=5))
 
         def publish(program):
             archive, variant = tar_gz(**{need.member: program}), Variant(need=here[0], origin="upstream")
@@ -232,10 +232,10 @@ def test_an_engine_in_path_must_be_new_enough(says, good, tmp_path):
     program.write_text(f'#!/bin/sh\necho "{says}"\n')
     program.chmod(0o755)
     if good:
-        assert tool.find_cli(cache_dir()) == (str(program), says)
+        assert cli_binary.find_cli(cache_dir()) == (str(program), says)
     else:
         with pytest.raises(MachinesError):
-            tool.find_cli(cache_dir())
+            cli_binary.find_cli(cache_dir())
 
 
 def test_an_engine_in_path_does_not_look_for_updates(tmp_path, monkeypatch):
@@ -243,24 +243,24 @@ def test_an_engine_in_path_does_not_look_for_updates(tmp_path, monkeypatch):
     program = tmp_path / "pulumi"
     program.write_text('#!/bin/sh\necho "$PULUMI_SKIP_UPDATE_CHECK"\n')
     program.chmod(0o755)
-    assert tool.read_cli_version(str(program)) == "true"
+    assert cli_binary.read_cli_version(str(program)) == "true"
 
 
 def test_an_engine_that_cannot_be_started_says_nothing(tmp_path, monkeypatch):
     (tmp_path / "not-a-program").write_text("")
-    assert tool.read_cli_version(str(tmp_path / "not-a-program")) == ""
+    assert cli_binary.read_cli_version(str(tmp_path / "not-a-program")) == ""
 
     def hang(*words, **options):
         raise subprocess.TimeoutExpired(words, options["timeout"])
 
-    monkeypatch.setattr(tool.subprocess, "run", hang)
-    assert tool.read_cli_version("/any") == ""
+    monkeypatch.setattr(cli_binary.subprocess, "run", hang)
+    assert cli_binary.read_cli_version("/any") == ""
 
 
 class TestDoctor:
     def find(self, *providers, lock=None):
         context = Context(data_dir=cache_dir(), providers=frozenset(providers), lock=lock)
-        return {finding.id: finding for finding in clouds.check_clouds(context) if finding.required}
+        return {finding.id: finding for finding in cloud_checks.check_clouds(context) if finding.required}
 
     def test_nothing_without_a_cloud(self):
         assert self.find() == {}
@@ -273,8 +273,8 @@ class TestDoctor:
         }  # fmt: skip
         sdk = registry.provider("hcloud").sdk
         assert plugins.version(sdk) in found["plugin-hcloud"].detail
-        assert tool.VERSION in found["engine"].fix
-        mirror(tool.build_cli_need(), plugins.build_plugin_need(sdk))
+        assert cli_binary.VERSION in found["engine"].fix
+        mirror(cli_binary.build_cli_need(), plugins.build_plugin_need(sdk))
         for finding in found.values():
             if finding.work:
                 finding.work(lambda line: None)

@@ -14,13 +14,13 @@ from sloth.model.plan import MachineRequest
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec
-from sloth.pulumi import layout, machines, notes, plan_rows
+from sloth.pulumi import machines, plan_rows, stack_layout, success_marker
 from sloth.pulumi.machines import CloudMachines
 from sloth.pulumi.supervise import ActivityTimer
 from tests.unit.clouds.toy import ToyCloud, catalogue, pool, spec
 from tests.unit.pulumi.engine import SERVER, Declared, Some, Stacks, World
 
-COVERS = ("sloth/clouds/faults.py",)
+COVERS = ("sloth/clouds/availability_errors.py",)
 
 
 class Toy(ToyCloud):
@@ -105,7 +105,7 @@ def run(tmp_path, monkeypatch):
     run = Run(tmp_path)
     monkeypatch.setattr(machines, "query_cloud", lambda engine, question: question())
     monkeypatch.setattr(machines, "PulumiStack", run.stacks)
-    monkeypatch.setattr("sloth.pulumi.task.build_stack_program", Declared)
+    monkeypatch.setattr("sloth.pulumi.stack_task.build_stack_program", Declared)
     monkeypatch.setattr(run.stop, "wait", lambda seconds: None)
     return run
 
@@ -264,7 +264,7 @@ def test_nodes_are_recreated_by_leaving_and_coming_again(run):
     run.up(*NODES)
     before = dict(run.world.ids)
     run.stacks.known["toy"].odd = {"work-1": "replace"}
-    notes.clear_success_marker(run.stacks.folder, "toy")
+    success_marker.clear_success_marker(run.stacks.folder, "toy")
     with pytest.raises(MachinesError) as caught:
         run.up(*NODES)
     assert (caught.value.code, caught.value.hint) == ("cloud/would-replace", "sloth up --replace work-1")
@@ -292,14 +292,14 @@ def test_after_a_deletion_the_next_run_only_compares(run):
 
 
 def test_many_stacks_the_first_is_first_and_emptied_ones_are_emptied(run, monkeypatch):
-    monkeypatch.setattr(layout, "STACK_SIZE", 2)
+    monkeypatch.setattr(stack_layout, "STACK_SIZE", 2)
     run.spec = replace(run.spec, pools=(run.spec.pools[0], pool("work", 4)))
     names = ("control-1", "work-1", "work-2", "work-3", "work-4")
     run.up(*names)
     assert run.stacks.order[0] == ("up", "toy")
     assert sorted(run.stacks.order[1:]) == [("up", "toy-1"), ("up", "toy-2")]
     assert run.stacks.known["toy-2"].state == {"work-3", "work-4"}
-    notes.clear_success_marker(run.stacks.folder, "toy-2")
+    success_marker.clear_success_marker(run.stacks.folder, "toy-2")
     run.machines().delete(["work-3", "work-4"])
     assert ("up", "toy-2") in run.stacks.order
     assert run.stacks.known["toy-2"].state == set()
@@ -340,7 +340,7 @@ def test_the_end_of_it_all(run):
     words = [("adopt", "toy-strays"), ("destroy", "toy-strays"), ("remove", "toy-strays"), ("destroy", "toy"), ("remove", "toy")]
     assert run.stacks.order == words
     assert any("deleting 1 more resources" in event.title and "work-2" in event.detail for event in run.told)
-    assert notes.read_success_marker(run.stacks.folder, "toy") is None
+    assert success_marker.read_success_marker(run.stacks.folder, "toy") is None
 
 
 def test_what_the_cloud_does_not_delete_stays_and_is_told(run):
@@ -360,7 +360,7 @@ def test_what_the_cloud_does_not_delete_stays_and_is_told(run):
 
 
 def test_stacks_with_servers_go_before_the_one_with_the_network(run, monkeypatch):
-    monkeypatch.setattr(layout, "STACK_SIZE", 1)
+    monkeypatch.setattr(stack_layout, "STACK_SIZE", 1)
     run.up(*NODES)
     run.machines().destroy()
     assert [name for word, name in run.stacks.order if word == "destroy"][-1] == "toy"

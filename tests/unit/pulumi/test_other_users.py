@@ -14,9 +14,9 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.model.secret import Secret
-from sloth.pulumi import callers, front
+from sloth.pulumi import loopback_auth, plugin_proxy
 from sloth.pulumi.command import Command
-from sloth.pulumi.private_servers import substitute_socket_addresses, use_private_unix_sockets
+from sloth.pulumi.grpc_unix_sockets import substitute_socket_addresses, use_private_unix_sockets
 from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.workspace import Engine
 from tests.tools import missing, system
@@ -41,7 +41,10 @@ def start_front(answer):
     """Yield the address of a front whose plugin answers with this function."""
     handlers = {"GetPluginInfo": grpc.unary_unary_rpc_method_handler(answer)}
     plugin = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler("pulumirpc.ResourceProvider", handlers)])
-    variables = {front.CLOUD: "vultr", front.ATTACHED: f"{front.BEHIND}:{plugin.add_insecure_port('127.0.0.1:0')}"}
+    variables = {
+        plugin_proxy.CLOUD: "vultr",
+        plugin_proxy.ATTACHED: f"{plugin_proxy.BEHIND}:{plugin.add_insecure_port('127.0.0.1:0')}",
+    }
     plugin.start()
     command = [sys.executable, "-m", "sloth.pulumi.front_server"]
     with subprocess.Popen(command, env={**os.environ, **variables}, stdout=subprocess.PIPE) as process:
@@ -62,22 +65,22 @@ def test_the_front_refuses_another_user():
 @pytest.mark.parametrize("platform", sorted({sys.platform, "darwin"}))
 def test_only_an_open_connection_of_this_user_counts(monkeypatch, platform):
     system("lsof", "lsof")
-    monkeypatch.setattr(callers, "sys", Mock(platform=platform))
+    monkeypatch.setattr(loopback_auth, "sys", Mock(platform=platform))
     monkeypatch.setattr(os, "getppid", os.getpid)
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
         port, peer = server.getsockname()[1], f"ipv4:127.0.0.1:{client.getsockname()[1]}"
-        assert callers.is_caller_current_user(peer, port)
-        assert not callers.is_caller_current_user(peer, port + 1)
-        assert not callers.is_caller_current_user(peer.replace("0.1:", "0.2:"), port)
+        assert loopback_auth.is_caller_current_user(peer, port)
+        assert not loopback_auth.is_caller_current_user(peer, port + 1)
+        assert not loopback_auth.is_caller_current_user(peer.replace("0.1:", "0.2:"), port)
         with monkeypatch.context() as other:
             other.setattr(os, "geteuid", lambda: NOBODY)
-            assert not callers.is_caller_current_user(peer, port)
+            assert not loopback_auth.is_caller_current_user(peer, port)
         with monkeypatch.context() as unknown:
-            unknown.setattr(callers, "_TABLES", (Path("/nonexistent"),))
+            unknown.setattr(loopback_auth, "_TABLES", (Path("/nonexistent"),))
             unknown.setattr(subprocess, "run", Mock(side_effect=FileNotFoundError))
-            assert not callers.is_caller_current_user(peer, port)
+            assert not loopback_auth.is_caller_current_user(peer, port)
         client.close()
-        assert not callers.is_caller_current_user(peer, port)
+        assert not loopback_auth.is_caller_current_user(peer, port)
 
 
 def test_another_user_reaches_neither_the_program_nor_the_events(tmp_path, monkeypatch):

@@ -8,20 +8,20 @@ import pytest
 
 from sloth import registry
 from sloth.cluster import down_action
-from sloth.cluster.down_report import Accounts
-from sloth.cluster.release import CloudResources, Disk, find_cloud_resources
+from sloth.cluster.controller_resources import CloudResources, Disk, find_cloud_resources
+from sloth.cluster.down_accounts import Accounts
 from sloth.errors import MachinesError, StateError
 from sloth.model.cloud import ID_TAG, Found
 from sloth.model.managed import Seen, SeenCluster
 from sloth.model.record import Record
-from sloth.pulumi import managed
-from sloth.pulumi.faults import is_missing_resource_error
+from sloth.pulumi import managed_cluster
+from sloth.pulumi.error_translation import is_missing_resource_error
 from tests.unit.phases import orders
 from tests.unit.pulumi import test_machines
 from tests.unit.pulumi.engine import SERVER, Some
 from tests.unit.pulumi.test_machines import NODES, VOLUME
 
-COVERS = ("sloth/cluster/release.py", "sloth/cluster/down_report.py")
+COVERS = ("sloth/cluster/controller_resources.py", "sloth/cluster/down_accounts.py")
 
 run = test_machines.run
 
@@ -91,10 +91,12 @@ def test_a_managed_cluster_is_neither_adopted_nor_deleted_with_a_disk_in_it(run,
     cluster = Found(kind="resource", id="cluster", name="demo", token=service.cluster_type, cluster_id=owner)
     disk = Found(kind="volume", id="disk", name="pvc", parent="cluster", external=True)
     run.world.ids["cluster"] = "cluster"
-    monkeypatch.setattr(managed, "query_cloud", lambda *_: Seen(cluster=SeenCluster(version="1.36"), resources=(cluster, disk)))
-    monkeypatch.setattr(managed, "PulumiStack", lambda engine, name, **_: run.stacks(engine, name))
+    monkeypatch.setattr(
+        managed_cluster, "query_cloud", lambda *_: Seen(cluster=SeenCluster(version="1.36"), resources=(cluster, disk))
+    )
+    monkeypatch.setattr(managed_cluster, "PulumiStack", lambda engine, name, **_: run.stacks(engine, name))
     record = Record(cluster="demo", cluster_id="ours", managed={"version": "1.36"})
-    at_service = managed.PulumiManagedService(
+    at_service = managed_cluster.PulumiManagedService(
         service=service,
         cloud=run.cloud,
         spec=run.spec,

@@ -6,8 +6,8 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.model.cloud_drift import DriftRules
+from sloth.pulumi.apply_stack import _finish_updates
 from sloth.pulumi.events import Change, Report
-from sloth.pulumi.settle import _finish_updates
 
 FIREWALL = "gcp:compute/firewall:Firewall"
 

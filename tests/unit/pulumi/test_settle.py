@@ -5,17 +5,17 @@ from __future__ import annotations
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.gone_node import REPLACING_DELETES
-from sloth.pulumi import notes
-from sloth.pulumi import settle as module
+from sloth.model.lost_node_hints import REPLACING_DELETES
+from sloth.pulumi import apply_stack as module
+from sloth.pulumi import success_marker
+from sloth.pulumi.apply_stack import Task, apply_stack_plan, find_owner_node, preview_changes
 from sloth.pulumi.events import UNKNOWN
-from sloth.pulumi.settle import Task, apply_stack_plan, find_owner_node, preview_changes
 from tests.unit.pulumi.engine import CLOUD, NETWORK, SERVER, Cut, Declared, Stack, World, plan
 
 
 @pytest.fixture(autouse=True)
 def declared(monkeypatch):
-    monkeypatch.setattr("sloth.pulumi.task.build_stack_program", Declared)
+    monkeypatch.setattr("sloth.pulumi.stack_task.build_stack_program", Declared)
 
 
 @pytest.fixture
@@ -68,7 +68,7 @@ def test_one_more_is_looked_at_first(stack, world):
 
 def test_without_a_note_it_is_looked_at_and_nothing_is_done(stack, world):
     apply_stack_plan(task(stack, "work-1"))
-    notes.clear_success_marker(stack.engine.work, "toy")
+    success_marker.clear_success_marker(stack.engine.work, "toy")
     assert apply_stack_plan(task(stack, "work-1"))[0] is False
     assert stack.calls == ["preview", "up"]  # which changes nothing: it may be that the state lacks dependencies
     assert world.births == ["network", "work-1"]
@@ -88,7 +88,7 @@ def test_a_failure_leaves_no_note(stack):
     apply_stack_plan(task(stack, "work-1"))
     stack.odd = {"network": "replace"}
     refused(lambda: apply_stack_plan(task(stack, "work-1", "work-2")))
-    assert notes.read_success_marker(stack.engine.work, "toy") is None
+    assert success_marker.read_success_marker(stack.engine.work, "toy") is None
 
 
 def test_strays_are_taken_over_and_told(stack, world):
@@ -185,11 +185,11 @@ def test_a_server_that_is_gone_comes_again_with_a_note_and_without(stack, world)
     for known in (True, False):
         del world.ids["work-2"]
         if not known:
-            notes.clear_success_marker(stack.engine.work, "toy")
+            success_marker.clear_success_marker(stack.engine.work, "toy")
         assert apply_stack_plan(task(stack, "work-1", "work-2"))[0]
         assert set(world.ids) == {"network", "work-1", "work-2"}
     world.ids.clear()
-    notes.clear_success_marker(stack.engine.work, "toy")
+    success_marker.clear_success_marker(stack.engine.work, "toy")
     apply_stack_plan(task(stack, "work-1"))
     assert set(world.ids) == {"network", "work-1"}
 

@@ -25,8 +25,8 @@ COVERS = (
 @pytest.mark.parametrize(
     ("file", "first"),
     [
-        ("sloth/runtime/sync/node_guard.py", "tests/cli/test_two_computers.py"),
-        ("sloth/phases/claims/hand_over.py", "tests/search/volumes/test_hand_over.py"),
+        ("sloth/runtime/state_sync/node_guard.py", "tests/cli/test_two_computers.py"),
+        ("sloth/phases/volumes/migration/migrate.py", "tests/search/volumes/test_hand_over.py"),
         ("sloth/mesh/wireguard.py", "tests/unit/mesh/test_wireguard.py"),
         ("sloth/etcd/new/module.py", "tests/unit/etcd/"),
         ("tests/cli/test_init.py", "tests/cli/test_init.py"),
@@ -38,7 +38,7 @@ def test_the_closest_test_comes_first(file, first):
 
 
 def test_the_best_test_of_each_file_comes_before_all_others_and_none_twice():
-    files = ["sloth/mesh/wireguard.py", "sloth/mesh/ways.py", "sloth/etcd/members.py"]
+    files = ["sloth/mesh/wireguard.py", "sloth/mesh/routes.py", "sloth/etcd/members.py"]
     tests = quick.tests_of(files)
     assert tests[:3] == [quick.tests_of([file])[0] for file in files]
     assert len(tests) == len(set(tests))
@@ -64,7 +64,7 @@ def test_importing_a_function_does_not_count_as_executing_it(executed, edited, n
 
 def test_quick_names_a_file_that_its_tests_only_import(monkeypatch, capsys):
     monkeypatch.setattr(quick, "tests_of", lambda *_, **__: ["tests/unit/backup/test_recovery_target.py"])
-    assert quick.main(["sloth/backup/wal/moment.py", "sloth/backup/wal/pruning.py"]) == 0
+    assert quick.main(["sloth/backup/wal/recovery_target.py", "sloth/backup/wal/pruning.py"]) == 0
     assert "sloth/backup/wal/pruning.py: its quick tests never execute" in capsys.readouterr().out
 
 
@@ -78,11 +78,11 @@ def test_nothing_is_guessed_from_a_name():
     [
         ("LICENSE", "no quick test covers it"),
         ("tests/ssh/test_sudo.py", "no quick test covers it; make test SUITES=ssh"),
-        ("sloth/runtime/sync/managed_guard.py", "its closest tests need real parts; make test SUITES=managed/flows"),
+        ("sloth/runtime/state_sync/managed_guard.py", "its closest tests need real parts; make test SUITES=managed/flows"),
     ],
 )
 def test_quick_ends_with_what_it_does_not_cover(file, gap, capsys):
-    assert quick.main(["--list", file, "sloth/runtime/sync/node_guard.py"]) == 0
+    assert quick.main(["--list", file, "sloth/runtime/state_sync/node_guard.py"]) == 0
     assert capsys.readouterr().out.endswith(f".py\n{file}: {gap}\n")
 
 
@@ -92,7 +92,7 @@ def test_quick_ends_with_what_it_does_not_cover(file, gap, capsys):
         ("distributions/kubeadm/upgrade.py", ["short/kubeadm-upgrade"]),
         ("sloth/mesh/tailscale/deep/new.py", ["mesh/tailscale"]),
         ("sloth/mesh/tailscale.py", ["lab"]),
-        ("sloth/phases/virtual_ip.py", ["virtual-ip"]),
+        ("sloth/phases/kubernetes/virtual_ip.py", ["virtual-ip"]),
         ("sloth/errors.py", ["cluster"]),
         ("docs/testing.md", []),
         ("tests/sloth/mesh/test_new.py", []),
@@ -140,8 +140,8 @@ def test_changes_count_whether_committed_or_not_but_not_those_of_main(branch):
     git(branch, "mv", "sloth/etcd/moved.py", "sloth/moved.py")
     commit(branch)
     write(branch, "sloth/ssh/edited.py")
-    write(branch, "sloth/names/new ü.py")
-    changed = ["sloth/etcd/moved.py", "sloth/moved.py", "sloth/names/new ü.py", "sloth/ssh/edited.py"]
+    write(branch, "sloth/dns/new ü.py")
+    changed = ["sloth/etcd/moved.py", "sloth/moved.py", "sloth/dns/new ü.py", "sloth/ssh/edited.py"]
     assert list_changed_files(branch, "main") == changed
 
 
@@ -179,7 +179,7 @@ def test_without_a_base_changes_go_back_to_the_release_before_the_newest_commit(
 
 def test_further_tests_are_outside_the_gate_and_begin_with_the_newest_commit(branch):
     commit(branch, "sloth/operations/backup/former_nodes.py")
-    commit(branch, "sloth/operations/maintain/new.py")
+    commit(branch, "sloth/operations/maintenance/new.py")
     newest = [file.name for file in further.list_files(branch, "HEAD~")]
     assert "tests/degraded_cluster/test_maintain.py" in newest
     assert "tests/degraded_cluster/test_maintain_guards.py" not in newest

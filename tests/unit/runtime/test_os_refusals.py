@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from sloth.files.os_refusals import convert_os_error
-from sloth.runtime.report import as_failure
-from sloth.terminal.streams import LogFile
+from sloth.files.os_errors import convert_os_error
+from sloth.runtime.error_report import as_failure
+from sloth.terminal.line_views import LogFile
 
-COVERS = ("sloth/files/os_refusals.py", "sloth/runtime/report.py")
+COVERS = ("sloth/files/os_errors.py", "sloth/runtime/error_report.py")
 
 
 def refused(number, path=None):

@@ -18,7 +18,7 @@ from sloth.ssh import errors as ssh_words
 from sloth.ssh import transport as ssh_wire
 from sloth.ssh.connect import Connector, ConnectTimeouts
 from sloth.ssh.keys import KeyPair, fingerprint, generate_key_pair
-from sloth.ssh.refusals import RefusedLogins
+from sloth.ssh.refused_logins import RefusedLogins
 from tests.unit.ssh.ssh_server import Server, host_key, line
 
 SHORT = ConnectTimeouts(total=1.5, auth=1.5, dial=1.0, banner=1.0)

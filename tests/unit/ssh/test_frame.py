@@ -13,7 +13,7 @@ from sloth.errors import ConnectError, StepError
 from sloth.model.step import Ask, Upload
 from sloth.ssh import channel
 from sloth.ssh.download import SavedOutput, download_file, save_output
-from sloth.ssh.frame import Frame, Outcome
+from sloth.ssh.script_framing import Frame, Outcome
 from sloth.ssh.session import SshTransport
 from tests.unit.ssh.ssh_server import Server
 

@@ -16,7 +16,7 @@ from sloth.ssh import channel
 from sloth.ssh.connect import ConnectTimeouts
 from sloth.ssh.errors import classify_failure
 from sloth.ssh.session import SshTransport
-from sloth.ssh.silent import UnreachableNodes
+from sloth.ssh.unreachable import UnreachableNodes
 from tests.unit.phases.driving import cluster, node
 from tests.unit.ssh.ssh_server import Server
 

@@ -13,11 +13,11 @@ from sloth.contracts.api import ApiEndpoint
 from sloth.errors import ConnectError
 from sloth.model.step import Ask
 from sloth.ssh import connect, relays
+from sloth.ssh.api_tunnel import SshRoute
 from sloth.ssh.connect import Connector, ConnectTimeouts
 from sloth.ssh.download import download_file
 from sloth.ssh.keys import generate_key_pair
-from sloth.ssh.race import Race
-from sloth.ssh.route import SshRoute
+from sloth.ssh.route_race import Race
 from sloth.ssh.session import SshTransport
 from tests.unit.ssh.ssh_server import Server, host_key, line
 

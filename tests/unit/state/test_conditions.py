@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.backup.places import open_location
-from sloth.backup.protection import EXPLAIN, enable_versioning, list_upload_key_risks
+from sloth.backup.bucket_protection import EXPLAIN, enable_versioning, list_upload_key_risks
+from sloth.backup.storage import open_location
 from sloth.errors import StateError, UsageError
 from sloth.model.spec import BackupSpec
 from sloth.object_store.store import connect
@@ -11,7 +11,7 @@ from sloth.object_store.url import parse_url
 from sloth.state.object_lock import ObjectLock
 from tests.unit.state.aws_server import BUCKET
 
-COVERS = ("sloth/backup/protection.py",)
+COVERS = ("sloth/backup/bucket_protection.py",)
 
 
 @pytest.fixture

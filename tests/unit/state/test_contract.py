@@ -15,15 +15,14 @@ from sloth.model.record import SCHEMA, Record
 from sloth.model.secret import Secret
 from sloth.object_store.store import ObjectStore, connect
 from sloth.object_store.url import StateUrl, parse_url
-from sloth.state import object_lock, owner
-from sloth.state import store as record_store
+from sloth.state import lock_owner, object_lock, record_store
+from sloth.state.bucket_store import StateObject, list_bucket_clusters
 from sloth.state.crypt import seal
-from sloth.state.in_bucket import StateObject, list_bucket_clusters
-from sloth.state.in_files import StateFile, list_clusters
-from sloth.state.owner import make_current_owner, parse_owner
+from sloth.state.file_store import StateFile, list_clusters
+from sloth.state.lock_owner import make_current_owner, parse_owner
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.record_json import dump_record
-from sloth.state.store import RecordStore
+from sloth.state.record_store import RecordStore
 from tests.unit.state import gcs_server
 from tests.unit.state.aws_server import BUCKET, AwsServer
 
@@ -400,5 +399,5 @@ def test_a_bucket_of_gcs_that_is_not_there_is_named(gcs: str) -> None:
 
 
 def test_store_and_lock_agree_on_their_figures() -> None:
-    assert object_lock.HEARTBEAT * 3 < owner.EXPIRY  # two lost heartbeats do not lose a lock
+    assert object_lock.HEARTBEAT * 3 < lock_owner.EXPIRY  # two lost heartbeats do not lose a lock
     assert record_store.KEPT_REVISIONS == 10

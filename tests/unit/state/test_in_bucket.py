@@ -21,9 +21,9 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.object_store.store import Conflict, ObjectStore, connect
 from sloth.object_store.url import StateUrl, parse_url
-from sloth.state import object_lock, owner
-from sloth.state.in_bucket import StateObject
-from sloth.state.owner import make_current_owner, parse_owner
+from sloth.state import lock_owner, object_lock
+from sloth.state.bucket_store import StateObject
+from sloth.state.lock_owner import make_current_owner, parse_owner
 from sloth.state.passphrase import KEY_PREFIX
 from tests.unit.state.aws_server import BUCKET, AwsServer
 
@@ -129,7 +129,7 @@ def test_a_silent_owner_elsewhere_is_replaced_after_a_minute_of_the_stores_clock
         store.overwrite("clusters/demo/lock", theirs.as_json())
         refused("state/locked", lambda: state.lock("down"))
         refused("state/owner-alive", lambda: state.unlock(force=True))
-        aws.backdate("team/clusters/demo/lock", owner.EXPIRY - 5)
+        aws.backdate("team/clusters/demo/lock", lock_owner.EXPIRY - 5)
         refused("state/locked", lambda: state.lock("down"))
         aws.backdate("team/clusters/demo/lock", 10)
         state.lock("down")
@@ -149,7 +149,7 @@ def test_unlock_takes_away_an_expired_lock_only(aws: AwsServer, state: StateObje
     state.unlock(force=True)  # there is none
     store.overwrite("clusters/demo/lock", replace(make_current_owner("up"), host="far", place="p").as_json())
     refused("state/owner-alive", lambda: state.unlock(force=True))
-    aws.backdate("team/clusters/demo/lock", owner.EXPIRY + 5)
+    aws.backdate("team/clusters/demo/lock", lock_owner.EXPIRY + 5)
     state.unlock(force=True)
     assert state.holder == ""
     state.unlock(force=True)
@@ -161,7 +161,7 @@ def test_a_lock_that_is_renewed_while_it_is_broken_open_stays(
     """Their heartbeat comes between our look and our change."""
     theirs = replace(make_current_owner("up"), host="far", place="p")
     store.overwrite("clusters/demo/lock", theirs.as_json())
-    aws.backdate("team/clusters/demo/lock", owner.EXPIRY + 5)
+    aws.backdate("team/clusters/demo/lock", lock_owner.EXPIRY + 5)
     real = ObjectStore.put
 
     def late(self: ObjectStore, path: str, data: bytes, expected: object) -> object:
@@ -170,7 +170,7 @@ def test_a_lock_that_is_renewed_while_it_is_broken_open_stays(
         return real(self, path, data, expected)  # type: ignore[arg-type]
 
     for work in (lambda: state.lock("down"), lambda: state.unlock(force=True)):
-        aws.backdate("team/clusters/demo/lock", owner.EXPIRY + 5)
+        aws.backdate("team/clusters/demo/lock", lock_owner.EXPIRY + 5)
         monkeypatch.setattr(ObjectStore, "put", late)
         with pytest.raises(StateError):
             work()
@@ -336,7 +336,7 @@ from pathlib import Path
 from sloth.object_store.store import connect
 from sloth.object_store.url import parse_url
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.in_bucket import StateObject
+from sloth.state.bucket_store import StateObject
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 state = StateObject(connect(parse_url(sys.argv[1])), "demo", lambda: Secret(KEY_PREFIX + "k" * 43), Path(sys.argv[2]))

@@ -20,16 +20,16 @@ from hypothesis import strategies as st
 
 from sloth.contracts.state import State
 from sloth.errors import StateError
-from sloth.files import durable
+from sloth.files import atomic_write
 from sloth.model.record import SCHEMA, Record
 from sloth.model.secret import Secret
-from sloth.state import in_files as state_file
+from sloth.state import file_store as state_file
 from sloth.state.crypt import parse_sealed, seal
-from sloth.state.in_files import StateFile, list_clusters
+from sloth.state.file_store import StateFile, list_clusters
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.record_json import dump_record
 
-COVERS = ("sloth/files/durable.py", "sloth/contracts/state.py")
+COVERS = ("sloth/files/atomic_write.py", "sloth/contracts/state.py")
 
 KEY = Secret(KEY_PREFIX + "k" * 43)
 
@@ -247,7 +247,7 @@ import subprocess, sys
 from dataclasses import replace
 from pathlib import Path
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 from sloth.errors import StateError
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -288,10 +288,10 @@ def test_where_hard_links_are_unknown_revisions_are_copied(state: StateFile, mon
     monkeypatch.setattr(os, "link", fail)
     saved(state, 3)
     assert names(state.folder) == {"record.sloth", "record.1.sloth", "record.2.sloth"}
-    durable.create_file(state.folder / "new", b"text")
+    atomic_write.create_file(state.folder / "new", b"text")
     assert (state.folder / "new").read_bytes() == b"text"
     with pytest.raises(FileExistsError):
-        durable.create_file(state.folder / "new", b"other")
+        atomic_write.create_file(state.folder / "new", b"other")
 
 
 def test_a_file_that_cannot_be_read_is_no_new_cluster(state: StateFile) -> None:
@@ -346,7 +346,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 from sloth.errors import StateError
 from sloth.model.secret import Secret
 state = StateFile(Path(sys.argv[1]), "demo", lambda: Secret(KEY_PREFIX + "k" * 43))
@@ -392,7 +392,7 @@ import os, sys
 from dataclasses import replace
 from pathlib import Path
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 from sloth.model.secret import Secret
 calls = int(sys.argv[2])
 def counted(real):
@@ -440,8 +440,8 @@ def test_a_file_that_is_being_written_is_not_swept(tmp_path: Path) -> None:
     path = tmp_path / "record.sloth"
     for name in (".record.sloth.00c0ffee.new", ".record.sloth.new", ".record.sloth.00c0ffee.new.txt", ".other.00c0ffee.new"):
         (tmp_path / name).touch()
-    with durable.write_temp_file(path, b"first") as first:
-        durable.replace_file(path, b"second")
+    with atomic_write.write_temp_file(path, b"first") as first:
+        atomic_write.replace_file(path, b"second")
         os.replace(first, path)
     assert path.read_bytes() == b"first"
     assert names(tmp_path) == {"record.sloth", ".record.sloth.new", ".record.sloth.00c0ffee.new.txt", ".other.00c0ffee.new"}
@@ -481,10 +481,10 @@ def test_who_waited_for_a_guard_that_was_deleted_takes_a_new_one(tmp_path: Path)
     inside: list[bool] = []
 
     def wait() -> None:
-        with durable.hold_flock(path):
+        with atomic_write.hold_flock(path):
             inside.append(path.exists())
 
-    with durable.hold_flock(path):
+    with atomic_write.hold_flock(path):
         waiting = threading.Thread(target=wait)
         waiting.start()
         time.sleep(0.1)

@@ -13,7 +13,7 @@ from sloth.errors import CredentialsError, SlothError, StateError
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.state.crypt import parse_sealed
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 from sloth.state.kms_aws import AwsKms
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.secrets_provider import select_state_key

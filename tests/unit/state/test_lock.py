@@ -20,15 +20,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import StateError
-from sloth.files.durable import hold_flock
+from sloth.files.atomic_write import hold_flock
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.state import lock_file, owner
-from sloth.state.in_files import StateFile
-from sloth.state.owner import Owner, make_current_owner, parse_owner, read_process_start_time
+from sloth.state import lock_file, lock_owner
+from sloth.state.file_store import StateFile
+from sloth.state.lock_owner import Owner, make_current_owner, parse_owner, read_process_start_time
 from sloth.state.passphrase import KEY_PREFIX
 
-COVERS = ("sloth/files/durable.py",)
+COVERS = ("sloth/files/atomic_write.py",)
 
 KEY = Secret(KEY_PREFIX + "k" * 43)
 
@@ -96,7 +96,7 @@ import os, sys, time
 from pathlib import Path
 from sloth.state import lock_file
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 from sloth.errors import StateError
 from sloth.model.secret import Secret
 lock_file.WATCH, lock_file._GLANCE = 0.2, 0.05
@@ -294,9 +294,9 @@ def test_without_proc_only_life_is_asked(monkeypatch: pytest.MonkeyPatch) -> Non
 
     monkeypatch.setattr(Path, "read_text", hidden)
     monkeypatch.setattr(Path, "exists", lambda path: not str(path).startswith("/proc") and real[1](path))
-    owner.get_pid_namespace_id.cache_clear()
+    lock_owner.get_pid_namespace_id.cache_clear()
     try:
-        assert owner.get_pid_namespace_id() == ""
+        assert lock_owner.get_pid_namespace_id() == ""
         assert read_process_start_time(os.getpid()) == "alive"
         assert read_process_start_time(2**22 + 1) == ""
         assert read_process_start_time(10**30) == ""
@@ -304,7 +304,7 @@ def test_without_proc_only_life_is_asked(monkeypatch: pytest.MonkeyPatch) -> Non
         assert read_process_start_time(1) == "alive"
     finally:
         monkeypatch.undo()
-        owner.get_pid_namespace_id.cache_clear()
+        lock_owner.get_pid_namespace_id.cache_clear()
 
 
 def test_a_user_without_a_name(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,8 +7,8 @@ import pytest
 import yaml
 
 from sloth.backup.lineage import get_recorded_lineage
-from sloth.backup.record import with_next_revision
-from sloth.model.goal import PendingChange
+from sloth.backup.state_entries import with_next_revision
+from sloth.model.pending_change import PendingChange
 from sloth.model.record import FIRST_SCHEMA, SCHEMA, NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.state.export_file import Export, dump_export, parse_export

@@ -12,7 +12,7 @@ from sloth.errors import StateError
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.state import crypt
-from sloth.state.in_files import StateFile
+from sloth.state.file_store import StateFile
 from sloth.state.lock_file import LockFile
 from sloth.state.passphrase import passphrase
 from tests.unit.procs import fork, wait

@@ -11,14 +11,14 @@ from urllib.request import urlopen
 import boto3
 import pytest
 
-from sloth.backup.places import DirectoryLocation, open_location
+from sloth.backup.storage import DirectoryLocation, open_location
 from sloth.errors import StateError
-from sloth.files.growing import run_while_writing
+from sloth.files.progress_timeout import run_while_writing
+from sloth.object_store.object_version import Version
 from sloth.object_store.url import parse_url
-from sloth.object_store.version import Version
 from tests.unit.state.aws_server import BUCKET
 
-COVERS = ("sloth/files/growing.py",)
+COVERS = ("sloth/files/progress_timeout.py",)
 
 DATA = os.urandom(1 << 20)
 

@@ -19,10 +19,10 @@ from sloth.model.secret import mask
 from sloth.object_store import client as object_store
 from sloth.object_store.store import connect
 from sloth.object_store.url import build_pulumi_backend, parse_url
-from sloth.pulumi.tool import find_cli
-from sloth.state.in_bucket import StateObject
-from sloth.state.in_files import StateFile
-from sloth.state.places import list_clusters_at, open_state_store
+from sloth.pulumi.cli_binary import find_cli
+from sloth.state.backends import list_clusters_at, open_state_store
+from sloth.state.bucket_store import StateObject
+from sloth.state.file_store import StateFile
 from tests.unit.state.aws_server import BUCKET, ENVIRONMENT, AwsServer
 
 

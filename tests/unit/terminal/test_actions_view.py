@@ -7,7 +7,7 @@ import pytest
 from sloth.errors import ConfigError, ManyErrors, StepError
 from sloth.model.event import Event
 from sloth.model.secret import Secret
-from sloth.terminal.actions_view import (
+from sloth.terminal.github_actions import (
     ActionsView,
     escape_workflow_commands,
     is_github_actions,

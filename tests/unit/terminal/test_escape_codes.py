@@ -9,9 +9,9 @@ from typer.testing import CliRunner
 from sloth.model.event import Event
 from sloth.model.options import Options, Outcome
 from sloth.runtime.command import subcommand
-from sloth.runtime.prompts import say
+from sloth.runtime.terminal_user import say
 from sloth.terminal.console import make_stderr_console, print_table
-from sloth.terminal.streams import LogFile, PlainView
+from sloth.terminal.line_views import LogFile, PlainView
 
 COVERS = ("sloth/runtime/command.py",)
 

@@ -10,9 +10,9 @@ from sloth.health.finding import warning
 from sloth.model.options import Options
 from sloth.operations.health.table import show_findings, show_problems
 from sloth.operations.upgrade.table import show_upgrade_plan
-from sloth.terminal.alike import MANY, merge_similar_findings, merge_similar_nodes, shorten_lists
 from sloth.terminal.error_panel import render_error
-from sloth.terminal.streams import PlainView
+from sloth.terminal.group_similar import MANY, merge_similar_findings, merge_similar_nodes, shorten_lists
+from sloth.terminal.line_views import PlainView
 from tests.unit.terminal.test_views import console, event, feed, rich, shown, whole_script
 
 COVERS = ("sloth/operations/upgrade/table.py",)

@@ -8,14 +8,14 @@ from rich.console import Console
 
 from sloth.cluster import plan_table
 from sloth.engine.plan_data import parse_plan
-from sloth.model.bill import Bill, BillItem
+from sloth.model.cost_estimate import Bill, BillItem
 from sloth.model.options import Options
 from sloth.model.outage import Downtime, Outages
 from sloth.model.plan import MachineChange, format_change_title
+from sloth.model.text_formatting import format_short_list
 from sloth.model.up_plan import Background
-from sloth.model.words import format_short_list
 
-COVERS = ("sloth/cluster/plan_screen.py", "sloth/cluster/plan_table.py")
+COVERS = ("sloth/cluster/plan_overview.py", "sloth/cluster/plan_table.py")
 
 COUNTS = {word: 0 for word in ("create", "import", "start", "replace", "delete", "change", "unchanged")}
 

@@ -14,19 +14,19 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.engine.bus import EventBus
+from sloth.engine.event_bus import EventBus
 from sloth.errors import CaughtUp, ConnectError
 from sloth.model.event import Activity, Event, NodeErrorWarning
 from sloth.model.options import Options, Outcome
-from sloth.phases.survey import Survey
-from sloth.runtime.prompts import with_terminal_user
+from sloth.phases.find_machines import Survey
 from sloth.runtime.run_command import execute
+from sloth.runtime.terminal_user import with_terminal_user
 from sloth.ssh.proxy import ProxySocket
 from sloth.terminal.display import DISPLAY, Display
 from tests.screen import open_screen, run_on_screen
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/phases/survey.py", "sloth/ssh/proxy.py")
+COVERS = ("sloth/phases/find_machines.py", "sloth/ssh/proxy.py")
 
 
 @pytest.fixture

@@ -11,8 +11,8 @@ from sloth.contracts.transport import upload_observer
 from sloth.engine.upload_progress import report_uploads
 from sloth.model.event import Event
 from sloth.runtime.transfer_progress import show_transfer
-from sloth.terminal.streams import PlainView
-from sloth.terminal.uploads import OnlyUploads
+from sloth.terminal.line_views import PlainView
+from sloth.terminal.upload_progress import OnlyUploads
 from tests.unit.terminal.test_views import feed, picture, rich
 
 COVERS = ("sloth/engine/upload_progress.py", "sloth/runtime/transfer_progress.py")

@@ -12,13 +12,13 @@ from typing import get_args
 import pytest
 from rich.console import Console
 
-from sloth.engine.bus import EventBus
+from sloth.engine.event_bus import EventBus
 from sloth.model.event import Event, Kind
 from sloth.model.secret import Secret
 from sloth.terminal.display import DISPLAY
+from sloth.terminal.line_views import JsonLines, LogFile, PlainView
+from sloth.terminal.live_view import RichView
 from sloth.terminal.progress import format_duration
-from sloth.terminal.rich_view import RichView
-from sloth.terminal.streams import JsonLines, LogFile, PlainView
 
 KINDS = get_args(Kind)
 

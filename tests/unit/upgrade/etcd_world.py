@@ -6,7 +6,7 @@ import json
 import re
 from dataclasses import replace
 
-from sloth.artifacts.layout import Variant
+from sloth.artifacts.mirror_layout import Variant
 from sloth.model.artifact import Delivery
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, FetchArtifacts, Say

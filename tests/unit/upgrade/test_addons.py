@@ -4,8 +4,13 @@ import subprocess
 
 import pytest
 
-from sloth.operations.upgrade.addons import KNOWN_ADDONS, build_addon_query, check_running_addons, parse_running_addons
-from sloth.phases.rolling.finding import get_severity_label
+from sloth.operations.upgrade.addon_compatibility import (
+    KNOWN_ADDONS,
+    build_addon_query,
+    check_running_addons,
+    parse_running_addons,
+)
+from sloth.phases.nodes.rolling.finding import get_severity_label
 from sloth.testing.contract import reads_only
 
 FAKE = '#!/bin/sh\n[ -e deaf ] && exit 1\ncase "$*" in *deployments,daemonsets,statefulsets*) cat images ;; *) exit 9 ;; esac\n'

@@ -2,18 +2,18 @@
 
 from dataclasses import replace
 
-from sloth.operations.upgrade import addons
-from sloth.operations.upgrade.addons import check_unsupported_addons, check_untested_addons
-from sloth.phases.rolling.finding import get_severity_label
+from sloth.operations.upgrade import addon_compatibility
+from sloth.operations.upgrade.addon_compatibility import check_unsupported_addons, check_untested_addons
+from sloth.phases.nodes.rolling.finding import get_severity_label
 
 UPGRADE = "sloth addons upgrade cert-manager --to v1.21.3"
 
 
 def break_releases(monkeypatch, prefix):
-    known = addons.load_addon("cert-manager")
+    known = addon_compatibility.load_addon("cert-manager")
     broken = {"broken_since": "1.36", "broken_reason": "it needs a removed API"}
     releases = tuple(replace(release, **broken) if release.version.startswith(prefix) else release for release in known.releases)
-    monkeypatch.setattr(addons, "load_addon", lambda name: replace(known, releases=releases))
+    monkeypatch.setattr(addon_compatibility, "load_addon", lambda name: replace(known, releases=releases))
 
 
 def test_an_addon_whose_releases_all_fail_on_the_target_blocks(monkeypatch):

@@ -14,8 +14,8 @@ from sloth.model.artifact import Delivery
 from sloth.model.versions import list_upgrade_targets, parse_version
 from sloth.operations.upgrade.etcd_plan import CLEARED, MEMBER_FACT, plan_etcd
 from sloth.operations.upgrade.phase_etcd import UpgradeEtcd, guard_bundled_etcd
-from sloth.operations.upgrade.target import choose_target_version as choose_target
-from sloth.phases.rolling.finding import get_severity_label
+from sloth.operations.upgrade.target_version import choose_target_version as choose_target
+from sloth.phases.nodes.rolling.finding import get_severity_label
 from sloth.registry import distribution
 from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld, Killed
 

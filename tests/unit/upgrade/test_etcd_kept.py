@@ -8,17 +8,17 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.cluster.node_versions import SelectNodeVersions
 from sloth.cluster.up import list_up_phases as up_phases
-from sloth.cluster.versions import SelectNodeVersions
 from sloth.errors import KubernetesError, UsageError
 from sloth.etcd.versions import get_delivered_etcd_version
 from sloth.model.phase import FetchArtifacts
 from sloth.model.step import Put
 from sloth.operations.addons import flow as addon_flows
 from sloth.operations.backup.phase_etcd_version import CheckSnapshotVersion, ChooseEtcdVersion
-from sloth.phases.architectures import ensure_artifacts
+from sloth.phases.dependencies import Tools
+from sloth.phases.machines.architectures import ensure_artifacts
 from sloth.phases.prepare import Prepare
-from sloth.phases.tools import Tools
 from sloth.registry import distribution
 from tests.unit.distributions.kubeadm.run import run
 from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld
@@ -26,10 +26,10 @@ from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld
 COVERS = (
     "sloth/phases/etcd_version.py",
     "sloth/operations/backup/phase_etcd_version.py",
-    "sloth/cluster/versions.py",
+    "sloth/cluster/node_versions.py",
     "sloth/cluster/up.py",
     "sloth/operations/addons/flow.py",
-    "sloth/phases/architectures.py",
+    "sloth/phases/machines/architectures.py",
 )
 
 K3S = distribution("k3s")

@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from sloth.contracts.lifecycle import BringsComponents
-from sloth.operations.upgrade.extensions import Extensions, build_extension_query, check_extensions, parse_extensions
-from sloth.phases.rolling.finding import get_severity_label
+from sloth.operations.upgrade.api_extension_checks import Extensions, build_extension_query, check_extensions, parse_extensions
+from sloth.phases.nodes.rolling.finding import get_severity_label
 from sloth.registry import distribution, managed, names
 from sloth.testing.contract import reads_only
 

@@ -5,22 +5,22 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.commands import PLAN, UP
+from sloth.cluster.command_requirements import PLAN, UP
 from sloth.cluster.down_action import DOWN
 from sloth.config.load import load_recorded_spec
 from sloth.errors import ConfigError
 from sloth.model.options import Options
 from sloth.model.record import NodeRecord, Record
-from sloth.operations.upgrade.look import build_dropped_api_query
+from sloth.operations.upgrade.inspect import build_dropped_api_query
 from sloth.operations.upgrade.phase_begin import check_cluster_for_upgrade
-from sloth.operations.upgrade.phase_look import INSPECTION_FACT
-from sloth.phases.rolling.finding import get_severity_label
+from sloth.operations.upgrade.phase_inspect import INSPECTION_FACT
+from sloth.phases.nodes.rolling.finding import get_severity_label
 from sloth.registry import distribution
-from sloth.runtime.run_start import collect_spec_warnings
+from sloth.runtime.spec_preflight import collect_spec_warnings
 from sloth.versions.removed_apis import DROPPED
 from tests.unit.upgrade.etcd_world import EtcdWorld
 
-COVERS = ("sloth/runtime/run_start.py", "sloth/versions/removed_apis.py")
+COVERS = ("sloth/runtime/spec_preflight.py", "sloth/versions/removed_apis.py")
 
 EMPTY = "= nodes\n= servers\n= budgets\n= workloads\n= snapshot\n= apis\nread\n"
 REFUSED = [

@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from sloth.model.step import Wait
-from sloth.phases.rolling.gate import build_pause_steps, wait_for_healthy_nodes, wait_for_healthy_workloads
+from sloth.phases.nodes.rolling.health_gate import build_pause_steps, wait_for_healthy_nodes, wait_for_healthy_workloads
 
-COVERS = ("sloth/phases/rolling/gate.py",)
+COVERS = ("sloth/phases/nodes/rolling/health_gate.py",)
 
 FAKE = """#!/bin/sh
 case "$*" in

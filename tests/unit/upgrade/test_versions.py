@@ -16,8 +16,8 @@ from sloth.model.versions import (
     parse_version,
     sort_newest_first,
 )
-from sloth.operations.upgrade import target as targets
-from sloth.operations.upgrade.target import check_version_step
+from sloth.operations.upgrade import target_version as targets
+from sloth.operations.upgrade.target_version import check_version_step
 
 COVERS = ("sloth/model/versions.py",)
 

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from sloth.security.finding import ScanFinding, ScanReport
-from sloth.web.acceptances import NAME, NAMESPACE
-from sloth.web.routes import scan
+from sloth.web.accepted_warnings import NAME, NAMESPACE
+from sloth.web.routes import security_scan
 from tests.web.api.test_overview import item, node, pod, stamp
 from tests.web.objects import event, set_status
 from tests.web.overview import await_overview, put
@@ -109,7 +109,7 @@ def test_privileged_pod_that_was_added_to_kube_system_is_no_default(site, client
         client.create({"metadata": meta, "spec": {"hostNetwork": True, "containers": [{"name": "a", "image": "a"}]}}, kind="pods")
         return site.http.get(f"{C}/scan").json()["findings"][0]
 
-    monkeypatch.setattr(scan, "run_security_scan", scan_scope)
+    monkeypatch.setattr(security_scan, "run_security_scan", scan_scope)
     assert add_pod("etcd-cp-1", "Node", "cp-1")["default"]
     before = add_pod("kube-proxy-x", "DaemonSet", "kube-proxy")
     after = add_pod("kube-proxy-shell-x", "DaemonSet", "kube-proxy-shell")

@@ -11,14 +11,14 @@ from sloth.health.probe import build_probe_result
 from sloth.kube import Client
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.audit.reading import entries
-from sloth.model.bookkeeping import mark_as_probes
-from sloth.web.overview import sources
+from sloth.model.internal_requests import mark_as_probes
+from sloth.web.overview import data_sources
 from sloth.web.overview.summary import _describe_probe
 from tests.unit.health.views import healthy_view
 from tests.web.site import code_of
 from tests.web.toys import wait_for
 
-COVERS = ("sloth/web/routes/applications.py", "sloth/applications/deploys.py", "sloth/demo/application.py")
+COVERS = ("sloth/web/routes/applications.py", "sloth/applications/deploy_history.py", "sloth/demo/application.py")
 
 C = "/clusters/demo"
 STORE, SITE = f"{C}/applications/store", f"{C}/objects/deployments.apps/store"
@@ -35,7 +35,7 @@ def await_verdict(demo, words):
 
 
 def test_list_and_page_agree_and_follow_the_cluster(demo, client, hurry, monkeypatch):
-    monkeypatch.setattr(sources, "PROBE_AGE", 0)
+    monkeypatch.setattr(data_sources, "PROBE_AGE", 0)
     page = await_verdict(demo, "Responds with 200")
     versions = page.pop("versions")
     page["verdict"] |= {"at": ANY, "certificate_expires": ANY}  # the demo derives both from the time of the request
@@ -58,7 +58,7 @@ def test_list_and_page_agree_and_follow_the_cluster(demo, client, hurry, monkeyp
 
 def test_a_changed_part_renews_the_verdict_and_a_deleted_site_keeps_its_data(demo, client, monkeypatch):
     for name in ("PROBE_AGE", "URGENT_PROBE_AGE"):
-        monkeypatch.setattr(sources, name, 10**6)
+        monkeypatch.setattr(data_sources, name, 10**6)
     before = await_verdict(demo, "Responds with 200")["verdict"]["at"]
     client.delete("deployments", "store", "store")
     page = wait_for(lambda: (found := demo.http.get(STORE).json())["verdict"]["severity"] == "critical" and found)

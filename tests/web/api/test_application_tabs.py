@@ -3,11 +3,11 @@
 import pytest
 
 from sloth.errors import UsageError
-from sloth.fleet.plans.app_parts import AppWorkload
 from sloth.fleet.plans.app_restore import check_restore, describe_restore
 from sloth.fleet.plans.app_settings import SettingsChange, build_configure_operation, describe_settings, find_settings_change
+from sloth.fleet.plans.app_workloads import AppWorkload
 from sloth.fleet.plans.operations import read_request
-from sloth.fleet.plans.part import Command
+from sloth.fleet.plans.planned_change import Command
 from sloth.kube import Client
 from sloth.kube.strategic_merge import strategic_merge
 from sloth.model.change import RunOperation
@@ -18,7 +18,7 @@ from tests.web.site import code_of
 
 COVERS = (
     "sloth/web/routes/application_tabs.py",
-    "sloth/web/objects/settings.py",
+    "sloth/web/objects/application_settings.py",
     "sloth/fleet/plans/app_settings.py",
     "sloth/fleet/plans/app_restore.py",
 )

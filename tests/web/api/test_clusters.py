@@ -7,7 +7,7 @@ import pytest
 
 from sloth.fleet import ClusterManager
 from sloth.kube import Connection
-from sloth.kube.audit.own_changes import append_entry, describe_change
+from sloth.kube.audit.non_api_changes import append_entry, describe_change
 from sloth.kube.audit.reading import entries
 from sloth.kube.connection import ExecPlugin
 from sloth.model.options import Options
@@ -15,7 +15,7 @@ from sloth.testing.kube import TOKEN
 from tests.unit.fleet.world import add_node, save_record, write_kubeconfig
 from tests.web.site import code_of, manage, serve
 
-COVERS = ("sloth/kube/audit/own_changes.py",)
+COVERS = ("sloth/kube/audit/non_api_changes.py",)
 
 INVALID = 400, "fleet/invalid-connection"
 

@@ -26,8 +26,8 @@ from tests.web.site import code_of
 COVERS = (
     "sloth/cli/ui.py",
     "sloth/cli/ui_accounts.py",
-    "sloth/cli/ui_extra.py",
-    "sloth/cli/ui_logins.py",
+    "sloth/cli/ui_dependencies.py",
+    "sloth/cli/ui_account_commands.py",
     "sloth/cli/ui_start.py",
     "sloth/cli/browser.py",
 )

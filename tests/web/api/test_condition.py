@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.kube.workloads.verdict import summarize_state
+from sloth.kube.workloads.object_health import summarize_state
 
 
 def make(kind, spec=None, /, **status):

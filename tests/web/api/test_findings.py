@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.assistant.diagnosis import passive, tree
-from sloth.assistant.diagnosis.case import to_target
+from sloth.assistant.diagnosis import passive_readers, root_causes
+from sloth.assistant.diagnosis.pod_case import to_target
 from sloth.fleet.actor import Actor
 from sloth.web.findings import locate_subject
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.overview.cache import CachedResult, LruCache
-from sloth.web.overview.survey import take_survey
+from sloth.web.overview.problem_survey import take_survey
 from tests.assistant import recorded
 from tests.assistant.cluster.tasks import job, make
 from tests.assistant.recorded import Recorded
@@ -20,7 +20,11 @@ from tests.assistant.unit.test_diagnosis import inside, say
 from tests.web.overview import await_overview
 from tests.web.site import manage, serve
 
-COVERS = ("sloth/assistant/diagnosis/basis.py", "sloth/assistant/diagnosis/passive.py", "sloth/assistant/diagnosis/case.py")
+COVERS = (
+    "sloth/assistant/diagnosis/health_confidence.py",
+    "sloth/assistant/diagnosis/passive_readers.py",
+    "sloth/assistant/diagnosis/pod_case.py",
+)
 
 C = "/clusters/test"
 commands = test_probes.commands
@@ -43,7 +47,7 @@ def test_pages_name_the_causes_of_the_assistant_and_only_read(tmp_path, task):
         for method, target in kube.requests:
             assert method == "GET" or "accessreviews" in target
             assert ("/exec" not in target or "tcp" in target) and "/proxy" not in target
-        causes = kube.run(tree.diagnose, None)
+        causes = kube.run(root_causes.diagnose, None)
     assert name_causes(problem.finding for problem in problems) == name_causes(causes)
     for target, page in pages.items():
         own = [cause for cause in causes if cause.subject == str(target)]
@@ -63,8 +67,8 @@ def test_only_the_button_stores_a_plan(tmp_path):
 
 
 def test_more_sick_workloads_cost_no_more_requests(tmp_path, monkeypatch):
-    monkeypatch.setattr(passive, "SINGLE_READS", 5)
-    monkeypatch.setattr(passive, "EXACT_PODS", 5)
+    monkeypatch.setattr(passive_readers, "SINGLE_READS", 5)
+    monkeypatch.setattr(passive_readers, "EXACT_PODS", 5)
     costs = []
     for count in (50, 100):
         with Recorded(tmp_path, "crash") as kube:
@@ -193,7 +197,7 @@ def test_survey_keeps_the_variables_of_replicas_once(tmp_path):
         original["spec"]["containers"][0]["env"] = [{"name": "LEVEL", "value": "info"}]
         names = [f"replica-{number}" for number in range(3)]
         kube.put(*({**original, "metadata": {**original["metadata"], "name": name, "uid": name}} for name in names))
-        pods = kube.run(lambda scope: passive.SurveyReader(scope)._read("pods", original["metadata"]["namespace"]))
+        pods = kube.run(lambda scope: passive_readers.SurveyReader(scope)._read("pods", original["metadata"]["namespace"]))
     replicas = [pod for pod in pods if pod["metadata"]["name"] in names]
     assert [pod["spec"] for pod in replicas] == [original["spec"]] * 3
     assert len({id(pod["spec"]["containers"][0]["env"]) for pod in replicas}) == 1

@@ -2,17 +2,17 @@
 
 import pytest
 
-from sloth.analytics.samples import Restart, Samples, Selection
-from sloth.analytics.sizes import is_named_after
+from sloth.analytics.rightsizing import is_named_after
+from sloth.analytics.usage_samples import Restart, Samples, Selection
 from sloth.kube.workloads.owners import Key
-from sloth.web.graphs import past
-from sloth.web.graphs.lines import drop_gaps_before
+from sloth.web.graphs import history_charts
+from sloth.web.graphs.chart_lines import drop_gaps_before
 from sloth.web.graphs.live import draw_live_nodes
 from sloth.web.graphs.marks import mark_restarts
-from sloth.web.overview.history import History, Reading
+from sloth.web.overview.usage_history import History, Reading
 from tests.assistant.node import Node
 
-COVERS = ("sloth/analytics/samples.py",)
+COVERS = ("sloth/analytics/usage_samples.py",)
 
 
 def test_late_timer_leaves_no_gap_but_a_missed_sample_does(tmp_path):
@@ -21,13 +21,13 @@ def test_late_timer_leaves_no_gap_but_a_missed_sample_does(tmp_path):
     for seconds in (300, 300, 302, 600, 302, 302):
         assert node.sample(seconds).stderr == ""
     node.now += 297
-    graphs = past.draw_pods("hour", node.read_samples("pods", "shop"), bool, 0, named=True)
+    graphs = history_charts.draw_pods("hour", node.read_samples("pods", "shop"), bool, 0, named=True)
     assert graphs.charts[0].lines[0].values[-7:] == [0.25, 0.25, None, 0.25, 0.25, 0.25, 0.25]
 
 
 def test_volume_counts_once_wherever_it_is_mounted():
     texts = {"a": "sample 900 volume:pv=1/9\nsample 0 volume:pv=3/9", "b": "sample 300 volume:pv=2/9\nsample 0 volume:pv=3/9"}
-    graphs = past.draw_volume("hour", Samples(Selection("volumes", 1200, 300), 2000, texts, {}), "pv", 0)
+    graphs = history_charts.draw_volume("hour", Samples(Selection("volumes", 1200, 300), 2000, texts, {}), "pv", 0)
     assert graphs.charts[0].lines[0].values == [None, 1024, None, 2048, 3072]
 
 
@@ -58,7 +58,7 @@ def test_restart_that_node_and_pod_both_know_is_marked_once(recorded, times, fie
 @pytest.mark.parametrize(("created", "early"), [(8800, []), (7000, [(7600, 8800)]), (0, [(6400, 8800)]), (9990, [])])
 def test_samples_are_missed_only_since_the_node_exists(created, early):
     text = "\n".join(f"sample {age} cpu=1/2 memory=1/2" for age in (900, 300, 0))
-    graphs = past.draw_node("hour", Samples(Selection("nodes", 3600, 300), 10_000, {"a": text}, {}), "a")
+    graphs = history_charts.draw_node("hour", Samples(Selection("nodes", 3600, 300), 10_000, {"a": text}, {}), "a")
     drop_gaps_before(graphs, created)
     assert [(gap.start, gap.end) for gap in graphs.gaps] == [*early, (9400, 9400)]
 
@@ -70,7 +70,7 @@ def test_used_space_is_that_of_df_and_forecasts_count_as_the_kubelet_does(tmp_pa
     (node.bin / "df").chmod(0o755)
     for _ in range(2):
         assert node.sample().stderr == ""
-    disk = past.draw_node("hour", node.read_samples("nodes", step=step), "node").charts[-1]
+    disk = history_charts.draw_node("hour", node.read_samples("nodes", step=step), "node").charts[-1]
     assert {line.name: line.values[-1] / 1024 for line in disk.lines} == {"Used": 57, "Full at": 92, "Capacity": 252}
     assert node.read().nodes["node"].series["disk:/"].points[-1][1] == 217 * 1024
 
@@ -78,5 +78,7 @@ def test_used_space_is_that_of_df_and_forecasts_count_as_the_kubelet_does(tmp_pa
 @pytest.mark.parametrize(("reserve", "name", "values"), [("/4", "Used", [1024, 2048]), ("", "Used or reserved", [5120, 6144])])
 def test_older_samples_without_a_reserve_leave_no_step_and_no_wrong_name(reserve, name, values):
     texts = {"a": f"sample 300 volume:pv=5/9\nsample 0 volume:pv=6/9{reserve}"}
-    line = past.draw_volume("hour", Samples(Selection("volumes", 300, 300), 2000, texts, {}), "pv", 0).charts[0].lines[0]
+    line = (
+        history_charts.draw_volume("hour", Samples(Selection("volumes", 300, 300), 2000, texts, {}), "pv", 0).charts[0].lines[0]
+    )
     assert (line.name, line.values) == (name, values)

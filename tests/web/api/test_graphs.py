@@ -8,22 +8,22 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.engine.journal import Journal
+from sloth.engine.operation_log import Journal
 from sloth.files.paths import cluster_dir
 from sloth.fleet import ClusterManager
 from sloth.kube import AsyncClient
 from sloth.model.options import Options
 from sloth.operations.autoscaler.phase_remove import Remove
 from sloth.operations.history import actions
-from sloth.phases.old_nodes import RetireOldNodes
+from sloth.phases.nodes.old_nodes import RetireOldNodes
 from sloth.testing.kube import Fault
-from sloth.web import rights
-from sloth.web.graphs import reading
+from sloth.web import permissions
+from sloth.web.graphs import sample_reader
 from tests.assistant.node import MIB
 from tests.web.history import NEW, attach_nodes, create_shop, read_lines, record_nodes
 from tests.web.site import serve
 
-COVERS = ("sloth/operations/history/actions.py", "sloth/operations/autoscaler/phase_remove.py", "sloth/phases/old_nodes.py")
+COVERS = ("sloth/operations/history/actions.py", "sloth/operations/autoscaler/phase_remove.py", "sloth/phases/nodes/old_nodes.py")
 
 PARTIAL, WEB = "Without missing nodes", "deployments/web"
 
@@ -59,11 +59,13 @@ def test_only_sums_warn_of_a_removed_node_and_only_of_one_in_their_time(record_s
         return [name for name, query in subjects.items() if "removed" in str(get(record_site.http, span=span, **query)["notes"])]
 
     assert list_warned() == []
-    monkeypatch.setitem(reading.AGES, "hour", 0)
+    monkeypatch.setitem(sample_reader.AGES, "hour", 0)
     removal = CliRunner().invoke(app, ["nodes", "remove", "work-2", "-y"])
     assert removal.exit_code == 0, removal.output
     assert list_warned() == ["cluster", "namespace", "workload"]
-    monkeypatch.setattr(reading, "_find_last_node_removal", lambda *_: time.time() - 12 * 3600)  # before the shop was created
+    monkeypatch.setattr(
+        sample_reader, "_find_last_node_removal", lambda *_: time.time() - 12 * 3600
+    )  # before the shop was created
     assert (list_warned(), list_warned("day")) == ([], ["cluster"])
 
 
@@ -72,7 +74,7 @@ def test_scaling_down_and_replacing_count_as_removals(tmp_path, phase):
     with closing(Journal(cluster_dir(tmp_path, "demo") / "journal.jsonl")) as journal:
         for changed in (False, True):
             journal.after(phase.title, "control-1", [("delete node work-2", True, changed)])
-            assert bool(reading._find_last_node_removal(Options(state_dir=tmp_path), "demo")) == changed
+            assert bool(sample_reader._find_last_node_removal(Options(state_dir=tmp_path), "demo")) == changed
 
 
 def test_cluster_and_nodes_name_a_gap_and_share_one_reading(record_site, asked, create):
@@ -154,7 +156,7 @@ def test_member_without_rights_causes_no_reading(asked, create, monkeypatch):
     async def deny(*_):
         return False
 
-    monkeypatch.setattr(rights, "is_allowed", deny)
+    monkeypatch.setattr(permissions, "is_allowed", deny)
     monkeypatch.setattr(AsyncClient, "may", deny)
     create(60, "v1", "PersistentVolumeClaim", "data", spec={"volumeName": "pv"}, status={"phase": "Bound"})
     with serve(ClusterManager(Options()), team=True) as site:

@@ -4,9 +4,9 @@ import httpx2
 import pytest
 from wsproto.extensions import PerMessageDeflate
 
-from sloth.web import depends
-from sloth.web.failures import MAX_BODY_BYTES
-from sloth.web.guard import LARGEST_ANONYMOUS_BODY
+from sloth.web import route_dependencies
+from sloth.web.error_responses import MAX_BODY_BYTES
+from sloth.web.security_middleware import LARGEST_ANONYMOUS_BODY
 from tests.web.site import code_of, manage, serve
 from tests.web.tab import Closed, Refused, Tab
 
@@ -91,7 +91,7 @@ def test_large_body_of_nobody_is_not_parsed(site, path):
 
 
 def test_sockets_are_limited_for_each_user(tmp_path, monkeypatch):
-    monkeypatch.setattr(depends, "MAX_SOCKETS", 1)
+    monkeypatch.setattr(route_dependencies, "MAX_SOCKETS", 1)
     with serve(manage(tmp_path), team=True) as site:
         alice = site.log_in("alice")
         with Tab(alice) as tab, Tab(site.log_in("bob")):

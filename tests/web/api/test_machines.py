@@ -12,17 +12,17 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.fleet import ClusterManager
 from sloth.health import gauges
+from sloth.health.cluster_view import PODS
 from sloth.health.probe import build_probe_result
 from sloth.health.report import assess_health
-from sloth.health.view import PODS
 from sloth.model.facts import Facts
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.operations.health import probe
 from sloth.runtime import health_view
 from sloth.testing.kube import Fault
-from sloth.web import rights
-from sloth.web.overview import sources
+from sloth.web import permissions
+from sloth.web.overview import data_sources
 from sloth.web.overview.probe_rules import split_problems_and_risks
 from tests.unit.commands import toy
 from tests.unit.health.views import NOW, healthy_view, told, told_by_all
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.usefixtures("hurry")
 
 
 def test_risks_have_their_runs_and_the_journal_is_on_the_time_line(record_site, monkeypatch):
-    monkeypatch.setattr(sources, "PROBE_AGE", 0)
+    monkeypatch.setattr(data_sources, "PROBE_AGE", 0)
     assert await_overview(record_site.http, C)["risks"] == [], "all its nodes are on this machine"
     monkeypatch.setattr("tests.unit.commands.world.ToyProvider.runs_here", False)
     overview = await_overview(record_site.http, C, lambda found: found["risks"])
@@ -99,7 +99,7 @@ def test_charts_begin_with_the_history_of_the_nodes(record_site, toy_cluster, mo
 
 def test_failed_probe_is_a_problem(record_site, toy_cluster, monkeypatch):
     def fail(options):
-        raise sources.ConnectError("connect/unreachable", "the cloud does not answer", hint="try again")
+        raise data_sources.ConnectError("connect/unreachable", "the cloud does not answer", hint="try again")
 
     monkeypatch.setattr(probe, "probe_cluster", fail)
     assert subjects(await_overview(record_site.http, C)["problems"]) == [("probe", "")]
@@ -142,14 +142,14 @@ def test_team_keeps_a_recent_yes_while_the_api_server_is_down(toy_cluster, kube,
         await client.version()
         return caller.name != "sloth:tenant"
 
-    monkeypatch.setattr(rights, "is_allowed", review)
+    monkeypatch.setattr(permissions, "is_allowed", review)
     with serve(ClusterManager(Options()), team=True) as site:
         operator, tenant, late = (site.log_in(name) for name in ("operator", "tenant", "late"))
         assert [each.get(f"{C}/health").status_code for each in (operator, tenant)] == [200, 403]
         assert await_overview(tenant, C)["risks"] == []
         kube.faults.extend([Fault(status=500)] * 1000)
         assert [each.get(f"{C}/health").status_code for each in (operator, tenant, late)] == [200, 403, 403]
-        monkeypatch.setattr(sources, "PERMISSION_GRACE_SECONDS", 0)
+        monkeypatch.setattr(data_sources, "PERMISSION_GRACE_SECONDS", 0)
         assert await_overview(operator, C)["machines"] == "none"
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from sloth.web.depends import DEFAULT_LIMIT, MAX_LIMIT
+from sloth.web.route_dependencies import DEFAULT_LIMIT, MAX_LIMIT
 from tests.web.reference import list_operations, name_model, write_reference
 from tests.web.site import manage, serve
 

@@ -8,10 +8,10 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sloth.testing.kube import Fault
-from sloth.web.overview import history, usage
-from sloth.web.overview.history import History, Reading
+from sloth.web.overview import usage, usage_history
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.kube_rules import find_node_problems, find_risks
+from sloth.web.overview.usage_history import History, Reading
 from tests.web.overview import await_overview, put, subjects
 from tests.web.site import code_of
 
@@ -175,7 +175,7 @@ def test_history_is_bounded_by_time_and_size_and_has_one_source():
         few.add("metrics", step * 4, {"a": Reading(1, 1, 2, 2)})
     for step in range(30):
         many.add("metrics", step, dict.fromkeys(map(str, range(5000)), Reading(1, 1, 2, 2)))
-    assert few.samples[-1].at - few.samples[0].at == history.SPAN
-    assert len(many.samples) * 5000 <= history.MOST_VALUES + 5000
+    assert few.samples[-1].at - few.samples[0].at == usage_history.SPAN
+    assert len(many.samples) * 5000 <= usage_history.MOST_VALUES + 5000
     few.add("requests", 5000, {"a": Reading(3, 3, 4, 4)})
     assert [each.sum_readings() for each in few.samples] == [Reading(3, 3, 4, 4)]

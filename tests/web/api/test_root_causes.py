@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.assistant.diagnosis.machines import list_unchecked
+from sloth.health.cluster_view import ADDONS
 from sloth.health.probe import build_probe_result
-from sloth.health.view import ADDONS
 from sloth.kube.kstatus import index_conditions
 from sloth.web.overview.cache import Answer
 from sloth.web.overview.inventory import take_inventory
+from sloth.web.overview.problem_survey import take_survey
 from sloth.web.overview.summary import _gather_concerns
-from sloth.web.overview.survey import take_survey
 from tests.assistant.recorded import Recorded
 from tests.assistant.unit.test_diagnosis_machines import silence, with_members
 from tests.unit.health.views import healthy_view, status, told_by_all

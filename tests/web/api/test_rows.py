@@ -6,11 +6,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from sloth.kube.workloads import verdict
+from sloth.kube.workloads import object_health
 from sloth.testing.kube import Fault
-from sloth.web import watching
-from sloth.web.overview import watched
-from sloth.web.tables import hub, informer
+from sloth.web import short_watches
+from sloth.web.overview import watched_lists
+from sloth.web.tables import informer, informer_hub
 from tests.web.churn import Churn, list_restarts
 from tests.web.objects import RUNNING, pod, set_status, workload
 from tests.web.rows import Table
@@ -37,7 +37,7 @@ def test_change_sends_only_its_cells(site, client):
 
 def test_rows_equal_the_clusters_after_heavy_change(site, kube, monkeypatch):
     monkeypatch.setattr(informer, "FRAME_ROWS", 100)
-    monkeypatch.setattr(watching, "WATCH_SECONDS", 0.2)
+    monkeypatch.setattr(short_watches, "WATCH_SECONDS", 0.2)
     churn = Churn(kube, pods=600)
     with Tab(site.http) as tab, Tab(site.http) as asleep:
         tables = [Table(tab, "pods").until(), Table(asleep, "pods")]
@@ -65,7 +65,7 @@ def test_tab_that_does_not_draw_misses_what_came_and_went(site, client):
 
 
 def test_tabs_share_an_informer_that_ends_after_the_last(site, kube, monkeypatch):
-    monkeypatch.setattr(hub, "LINGER", 0.05)
+    monkeypatch.setattr(informer_hub, "LINGER", 0.05)
     with Tab(site.http) as first, Tab(site.http) as second:
         Table(first, "pods").until()
         Table(second, "po").until()
@@ -75,7 +75,7 @@ def test_tabs_share_an_informer_that_ends_after_the_last(site, kube, monkeypatch
 
 
 def test_user_has_a_limited_number_of_tables(site, monkeypatch):
-    monkeypatch.setattr(hub, "MAX_INFORMERS", 1)
+    monkeypatch.setattr(informer_hub, "MAX_INFORMERS", 1)
     with Tab(site.http) as first, Tab(site.http) as second:
         Table(first, "pods").until()
         assert Table(second, "cm").until().end["code"] == "web/rate-limit"
@@ -121,7 +121,7 @@ def test_wrong_request_ends_with_its_code(site, wanted, code):
 
 
 def test_pod_and_workload_are_restarting_until_the_crash_is_old(site, kube, client, monkeypatch):
-    monkeypatch.setattr(watched, "GRACE", 600)  # for a busy machine
+    monkeypatch.setattr(watched_lists, "GRACE", 600)  # for a busy machine
     monkeypatch.setattr(informer, "_LONGEST_REST", 0.05)
     counts = dict.fromkeys(("replicas", "readyReplicas", "availableReplicas", "updatedReplicas", "observedGeneration"), 1)
     deployment = workload()
@@ -136,7 +136,7 @@ def test_pod_and_workload_are_restarting_until_the_crash_is_old(site, kube, clie
         tables = [Table(first, "pods").until(), Table(second, "deploy").until()]
         for table in tables:
             assert not table.until(lambda each: each.rows["default/web"][3] == "Restarting").end
-        monkeypatch.setattr(verdict, "_CRASH_MEMORY", 1)
+        monkeypatch.setattr(object_health, "_CRASH_MEMORY", 1)
         for table in tables:
             assert not table.until(lambda each: each.rows["default/web"][2] == "good").end
     assert count_lists(kube, "pods") == 2, "once for each table"

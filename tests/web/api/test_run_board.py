@@ -2,14 +2,14 @@
 
 import pytest
 
-from sloth.engine.drive import run_script
-from sloth.engine.journal import NullOperationLog
+from sloth.engine.operation_log import NullOperationLog
+from sloth.engine.script_runner import run_script
 from sloth.fleet.preview import build_plan_view
 from sloth.model.addon_plan import AddonLoss, AddonPlan
 from sloth.model.event import Event
 from sloth.model.step import Result, Wait
 from sloth.runtime.transfer_progress import show_transfer
-from sloth.web.runs.board import ProgressBoard, parse_event_line
+from sloth.web.runs.progress_board import ProgressBoard, parse_event_line
 
 
 @pytest.fixture

@@ -12,9 +12,9 @@ from sloth.fleet import ClusterManager
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.reading import entries, verify
 from sloth.runtime.applied_spec import index_addons
-from sloth.runtime.spec_place import forget_spec_location
+from sloth.runtime.spec_location import forget_spec_location
 from sloth.web.runs import store
-from sloth.web.runs.folder import Start
+from sloth.web.runs.run_files import Start
 from tests.cli.volumes.conftest import Storage
 from tests.unit.commands.member_flow import DATA
 from tests.web.site import code_of, serve

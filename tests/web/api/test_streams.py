@@ -9,9 +9,9 @@ import pytest
 from wsproto.events import Ping
 
 from sloth.kube.audit.reading import entries
-from sloth.kube.streams import channels, session_async
+from sloth.kube.streams import session_async, websocket_channels
 from sloth.testing.kube import FakeKube, Fault
-from sloth.web.streams import forwards
+from sloth.web.streams import port_forwards
 from tests.web.site import code_of
 from tests.web.tab import Closed, Refused, Tab
 
@@ -81,7 +81,7 @@ def test_attach_follows_the_containers_spec(site):
 
 
 def test_idle_shell_pings_the_cluster(site, monkeypatch):
-    pings, handle = threading.Semaphore(0), channels.Channels._event
+    pings, handle = threading.Semaphore(0), websocket_channels.Channels._event
 
     def count(self, event):
         if isinstance(event, Ping):
@@ -89,7 +89,7 @@ def test_idle_shell_pings_the_cluster(site, monkeypatch):
         return handle(self, event)
 
     monkeypatch.setattr(session_async, "PING", 0.01)
-    monkeypatch.setattr(channels.Channels, "_event", count)
+    monkeypatch.setattr(websocket_channels.Channels, "_event", count)
     with Tab(site.http, f"{POD}/exec?command=cat&tty=false") as tab:
         tab.receive()
         assert all(pings.acquire(timeout=30) for _ in range(3))
@@ -163,7 +163,7 @@ def test_listener_is_apart_from_the_cookies_host_until_it_is_closed(site, echo):
 
 
 def test_no_listener_without_another_loopback_address(site, echo, monkeypatch):
-    monkeypatch.setattr(forwards, "_can_listen", lambda address: False)
+    monkeypatch.setattr(port_forwards, "_can_listen", lambda address: False)
     assert code_of(site.http.post(FORWARDS, json={"name": "web", "namespace": "default", "port": echo})) == (
         403,
         "web/no-listener",

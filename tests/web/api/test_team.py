@@ -5,15 +5,15 @@ import json
 import pytest
 
 from sloth.config.load import load
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet import ClusterInfo
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.spec import state_of
-from sloth.runtime.spec_place import remember_spec_location
+from sloth.runtime.spec_location import remember_spec_location
 from sloth.web.login.team import configure_team
-from sloth.web.reach import _identify_rbac_subject
+from sloth.web.user_namespaces import _identify_rbac_subject
 
 OIDC = {"issuer": "https://login.example.com", "clientId": "sloth"}
 CONTEXT = ClusterInfo("context", "context")

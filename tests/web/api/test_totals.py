@@ -4,8 +4,8 @@ import pytest
 
 from sloth.kube.workloads.usage import Usage
 from sloth.testing import kube_logs
-from sloth.web.graphs.lines import sum_requests_and_limits
-from sloth.web.objects import totals
+from sloth.web.graphs.chart_lines import sum_requests_and_limits
+from sloth.web.objects import pod_totals
 from tests.web.objects import CRASHING, RUNNING, C, config_map, owned_by, pod, set_status, template, workload
 
 COVERS = ("sloth/kube/workloads/usage.py",)
@@ -30,7 +30,7 @@ def test_workload_sums_the_pods_that_have_not_ended(site, client, monkeypatch):
 
     client.create(pod("unlimited"))
     assert read(site, "deploy/web")["memory"]["limit"] is None
-    monkeypatch.setattr(totals, "MOST_SUMMED", 2)
+    monkeypatch.setattr(pod_totals, "MOST_SUMMED", 2)
     assert read(site, "deploy/web")["left_out"] == "Only the first 2 pods were read."
 
 
@@ -91,7 +91,7 @@ def test_usage_names_the_running_pods_that_it_lacks(site, client, monkeypatch):
     async def measure(*_):
         return [Usage("a", 1, 1)]
 
-    monkeypatch.setattr(totals, "_read_usage", measure)
+    monkeypatch.setattr(pod_totals, "_read_usage", measure)
     client.create(workload())
     for name, status in {"a": RUNNING, "b": RUNNING, "c": {"phase": "Pending"}}.items():
         set_status(client, client.create(pod(name)), status)

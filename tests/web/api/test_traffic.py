@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.node_setup.history import SCRIPT
+from sloth.node_setup.metrics_history import SCRIPT
 from tests import tools
 from tests.assistant.node import Node
 from tests.web.history import draw_traffic

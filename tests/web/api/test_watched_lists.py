@@ -7,9 +7,9 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from sloth.testing.kube import Fault
-from sloth.testing.kube_serve import Reply
-from sloth.web import watching
-from sloth.web.overview import watched
+from sloth.testing.kube_request_handlers import Reply
+from sloth.web import short_watches
+from sloth.web.overview import watched_lists
 from tests.web.api.test_overview import C, deployment, node, pod
 from tests.web.overview import await_overview, put
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.usefixtures("hurry")
 
 @pytest.fixture(autouse=True)
 def _one_pod(client, monkeypatch):
-    monkeypatch.setattr(watched, "GRACE", 600)  # for a busy machine
+    monkeypatch.setattr(watched_lists, "GRACE", 600)  # for a busy machine
     put(client, node("a"), deployment(), pod("one"))
 
 
@@ -41,7 +41,7 @@ def replace_pod_watches(kube, monkeypatch, reply):
 
 
 def test_all_requests_of_the_page_share_one_list_of_each_kind(site, kube, client, monkeypatch):
-    monkeypatch.setattr(watching, "WATCH_SECONDS", 1)
+    monkeypatch.setattr(short_watches, "WATCH_SECONDS", 1)
     for count in (2, 3, 4):
         put(client, pod(f"pod-{count}"))
         await_pods(site, count)
@@ -69,8 +69,8 @@ def test_changes_show_although_every_watch_fails(site, kube, client, monkeypatch
 def test_list_beyond_a_limit_is_read_from_the_server(site, kube, client, monkeypatch, limit):
     over = threading.Event()
     replace_pod_watches(kube, monkeypatch, lambda: over.wait() and Reply(500, b"", {}))
-    monkeypatch.setattr(watching, "OPEN_TIMEOUT", 600)
-    monkeypatch.setattr(watched, limit, 0)
+    monkeypatch.setattr(short_watches, "OPEN_TIMEOUT", 600)
+    monkeypatch.setattr(watched_lists, limit, 0)
     await_pods(site, 1)
     put(client, pod("two"))
     await_pods(site, 2)

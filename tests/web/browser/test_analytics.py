@@ -4,7 +4,7 @@ import re
 
 from playwright.sync_api import expect
 
-from sloth.demo import history
+from sloth.demo import usage_history
 from sloth.kube import Client
 from tests.web.chromium import check_screen
 
@@ -43,14 +43,14 @@ def test_overview_leads_to_forecasts_and_a_suggestion_to_an_approval(demo, demo_
 
 
 def test_a_bar_has_the_colour_of_its_forecast(demo, page, monkeypatch):
-    render = history._render_node_samples
+    render = usage_history._render_node_samples
 
     def add_runaway(machine, pods, now):
         yield from render(machine, pods, now)
         for ago in range(0, 20 * 3600, 300) if machine.name == "control-1" else ():
             yield f"node {now - ago:.0f} disk:/data={64_000_000 - 1000 * min(ago, 18_000)}/100000000"
 
-    monkeypatch.setattr(history, "_render_node_samples", add_runaway)
+    monkeypatch.setattr(usage_history, "_render_node_samples", add_runaway)
     page.goto(demo.entry("/clusters/demo/analytics"))
     for words, tone in (("full in about 10 hours", "bad"), (r"full in about \d\d days", "warning"), ("no clear growth", "good")):
         expect(page.get_by_role("row", name=re.compile(words)).first.locator(".share i")).to_have_class(tone)

@@ -10,7 +10,7 @@ from sloth.fleet import ClusterManager
 from sloth.kube import Client
 from sloth.model.spec import BackupSpec
 from sloth.testing import kube_logs
-from sloth.web.runs.offers import StoredBackup
+from sloth.web.runs.operation_choices import StoredBackup
 from tests.web.application import serve_shop
 from tests.web.chromium import check_screen
 from tests.web.real.conftest import kube  # noqa: F401
@@ -57,7 +57,7 @@ def test_application_is_in_the_list_and_not_among_the_addons(shop, page, monkeyp
         StoredBackup(name="new", problem="damaged", volumes=[f"{name}/{name}-data"], **facts),
         StoredBackup(name="old", problem="", volumes=[f"{name}/{name}-db"], **facts),
     ]
-    monkeypatch.setattr("sloth.web.runs.offers.read_backups", lambda *_: (backups, "a folder", BackupSpec()))
+    monkeypatch.setattr("sloth.web.runs.operation_choices.read_backups", lambda *_: (backups, "a folder", BackupSpec()))
     page.goto(shop.toys.site.entry("/clusters/demo/addons"))
     expect(page.get_by_role("button", name="Install: hello")).to_be_visible()
     expect(page.get_by_role("main")).not_to_contain_text(name)

@@ -3,7 +3,7 @@
 import pytest
 from playwright.sync_api import expect
 
-from sloth.demo.shop import NEXT_VERSION
+from sloth.demo.shop_manifests import NEXT_VERSION
 from sloth.web.demo import start_demo
 from tests.web.chromium import check_screen
 from tests.web.site import code_of, serve

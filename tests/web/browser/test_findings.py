@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import expect
 
 from sloth.web.objects import diagnosis
-from sloth.web.overview import sources
+from sloth.web.overview import data_sources
 from tests.assistant.cluster.tasks import job, make
 from tests.assistant.recorded import Recorded
 from tests.assistant.unit.test_diagnosis import inside
@@ -101,7 +101,7 @@ def test_pages_give_no_verdict_while_the_diagnosis_is_slow(site, page, hurry, mo
 
         return held
 
-    monkeypatch.setattr(sources, "take_survey", hold(sources.take_survey))
+    monkeypatch.setattr(data_sources, "take_survey", hold(data_sources.take_survey))
     monkeypatch.setattr(diagnosis, "diagnose", hold(diagnosis.diagnose))
     try:
         page.goto(site.entry(f"{C}?namespace=crash"))

@@ -7,7 +7,7 @@ from sloth.cli.browser import open_browser
 from sloth.kube import Client
 from sloth.node_setup.authentication import authentication_text
 from sloth.web.login.logins import Team
-from sloth.web.login.provider import Provider
+from sloth.web.login.oidc_provider import Provider
 from sloth.web.login.users import User
 from tests.kube.real import RealKube
 from tests.mirrored import find_newest

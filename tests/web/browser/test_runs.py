@@ -5,8 +5,8 @@ import re
 from playwright.sync_api import expect
 
 from sloth.backup.last_drill import LastDrill, with_last_drill
-from sloth.backup.record import with_keys
-from sloth.config import templates
+from sloth.backup.state_entries import with_keys
+from sloth.config import starter_specs
 from tests.cli.volumes.conftest import Storage
 from tests.unit.backup.material import keys
 from tests.unit.backup.test_protection import Shop
@@ -59,7 +59,7 @@ def test_upgrade_is_planned_watched_stopped_and_continued(monkeypatch, tmp_path,
 
 def test_blocked_drain_names_its_pod_as_text(monkeypatch, tmp_path, kube, client, page):
     client.create({"metadata": {"name": "work-1"}, "spec": {}}, kind="nodes")
-    monkeypatch.setattr("sloth.fleet.sources.connect_to_record", lambda options: kube.connection)  # for the plan
+    monkeypatch.setattr("sloth.fleet.cluster_sources.connect_to_record", lambda options: kube.connection)  # for the plan
     with serve_toys(monkeypatch, tmp_path) as toys:
         server = toys.world.host("cp-1")
         name = MARKUP.replace(" ", "")
@@ -85,9 +85,9 @@ def test_blocked_drain_names_its_pod_as_text(monkeypatch, tmp_path, kube, client
 
 
 def test_new_cluster_from_the_form_gets_an_addon(monkeypatch, tmp_path, kube, page):
-    first_spec = templates.render_starter_spec  # it names a minor that the toy distribution lacks
+    first_spec = starter_specs.render_starter_spec  # it names a minor that the toy distribution lacks
     monkeypatch.setattr(
-        templates, "render_starter_spec", lambda name: re.sub(r'version: "[\d.]+"', 'version: "1.36"', first_spec(name))
+        starter_specs, "render_starter_spec", lambda name: re.sub(r'version: "[\d.]+"', 'version: "1.36"', first_spec(name))
     )
     with serve_toys(monkeypatch, tmp_path, "api", kube=kube, up=False) as toys:
         page.goto(toys.site.entry("/new"))

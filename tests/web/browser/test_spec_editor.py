@@ -2,7 +2,7 @@
 
 from playwright.sync_api import expect
 
-from sloth.runtime.spec_place import remember_spec_location
+from sloth.runtime.spec_location import remember_spec_location
 from tests.cli.volumes.conftest import Storage
 from tests.web.browser.test_runs import press
 from tests.web.chromium import check_screen

@@ -7,9 +7,9 @@ import httpx2
 import pytest
 import yaml
 
-from sloth.catalogue.choice import chosen
+from sloth.addon_manager.selection import chosen
 from sloth.config.load import load, load_recorded_spec
-from sloth.config.templates import render_starter_spec
+from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError
 from sloth.kube import Client
 from sloth.kube.wire import JSON, Request, dumps
@@ -17,7 +17,7 @@ from sloth.model.artifact import Delivery
 from sloth.model.options import Options
 from sloth.node_setup.authentication import authentication_text
 from sloth.web.login.logins import Logins, Team
-from sloth.web.login.provider import Provider
+from sloth.web.login.oidc_provider import Provider
 from sloth.web.login.store import get_ui_directory
 from sloth.web.login.users import User
 from tests.kube.real import RealKube

@@ -9,14 +9,14 @@ from itertools import product
 import pytest
 from typer.testing import CliRunner
 
-from sloth.assistant.diagnosis import kinds
+from sloth.assistant.diagnosis import other_kinds
 from sloth.cli.main import app
-from sloth.health import pods
-from sloth.health.view import PODS
+from sloth.health import system_pods
+from sloth.health.cluster_view import PODS
 from sloth.kube import Client
-from sloth.kube.workloads.verdict import summarize_state
+from sloth.kube.workloads.object_health import summarize_state
 from sloth.model.severity import Severity
-from sloth.phases.rolling.gate import wait_for_healthy_nodes, wait_for_healthy_workloads
+from sloth.phases.nodes.rolling.health_gate import wait_for_healthy_nodes, wait_for_healthy_workloads
 from tests.kube.real import RealKube
 from tests.mirrored import find_newest
 from tests.tools import missing
@@ -160,7 +160,7 @@ def test_a_failed_backup_is_no_healthy_cluster_for_programs(site, add):
 
 
 def test_survey_that_is_cut_short_is_not_called_healthy(site, monkeypatch):
-    monkeypatch.setattr(kinds, "_SECONDS", 0)
+    monkeypatch.setattr(other_kinds, "_SECONDS", 0)
     [problem] = await_overview(site.http, C)["problems"]
     assert (problem["code"], problem["severity"]) == ("not-read", "unknown")
     text = site.http.post(f"{C}/ask", json={"text": "what is wrong"}).json()["text"]
@@ -223,8 +223,8 @@ def build_system_pod(name, owner, state):
 @pytest.mark.parametrize(("owner", "state"), list(product(("ReplicaSet", "DaemonSet"), ("ready", "CrashLoopBackOff", "Failed"))))
 def test_health_gate_and_overview_agree_about_system_pods(site, add, kubectl, owner, state):
     add(build_system_pod("new", owner, "ready"), build_system_pod("old", owner, state))
-    listed = shell(f"{kubectl} get pods -n kube-system -o jsonpath='{{range .items[*]}}{pods.COLUMNS}{{end}}'").stdout
-    [finding] = pods.check_system_pods(told_by_all(healthy_view(), PODS, listed))
+    listed = shell(f"{kubectl} get pods -n kube-system -o jsonpath='{{range .items[*]}}{system_pods.COLUMNS}{{end}}'").stdout
+    [finding] = system_pods.check_system_pods(told_by_all(healthy_view(), PODS, listed))
     verdicts = {
         "health": finding.severity == Severity.HEALTHY,
         "gate": shell(wait_for_healthy_nodes(kubectl, ["work-1"], "").until).returncode == 0,

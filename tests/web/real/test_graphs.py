@@ -10,7 +10,9 @@ from tests.web.site import serve
 def test_tenant_sees_their_namespace_and_nothing_of_nodes_or_neighbours(toy_cluster, client, tmp_path_factory, monkeypatch):
     populate(client)
     attach_nodes(toy_cluster, record_nodes(tmp_path_factory.mktemp("nodes"), OWN, CLOSED), monkeypatch)
-    monkeypatch.setattr("sloth.web.graphs.subjects._read_creation_time", lambda item: 1)  # a real server dates nothing back
+    monkeypatch.setattr(
+        "sloth.web.graphs.resource_graphs._read_creation_time", lambda item: 1
+    )  # a real server dates nothing back
     with serve(ClusterManager(Options()), team=True) as site:
         viewer, tenant = (site.log_in(name, f"{name}s") for name in ("viewer", "tenant"))
         for namespace in ("", "*", CLOSED, OWN):

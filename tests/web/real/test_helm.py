@@ -10,11 +10,11 @@ import pytest
 import yaml
 from playwright.sync_api import expect
 
-from sloth.catalogue.helm_storage import unpack_release
-from sloth.catalogue.render import LABEL
+from sloth.addon_manager.helm_storage import unpack_release
+from sloth.addon_manager.render import LABEL
 from sloth.fleet.changes.merge import strip_server_fields
-from sloth.fleet.helm import rehearsal, rollback
-from sloth.runtime.programs.access import grant_access
+from sloth.fleet.helm import dry_run, rollback
+from sloth.runtime.programs.environment import grant_access
 from tests.kube.addons.helm import helm as find_helm
 from tests.kube.losses.objects import writer
 from tests.search.objects.changes import DISK
@@ -210,9 +210,9 @@ def test_no_hook_runs_that_the_plan_lacks(http, helm, client):
 
 def test_plan_deletes_nothing_on_a_server_that_ignores_dry_runs(http, helm, client, monkeypatch):
     install(helm, "old=1", "account=1")
-    as_dry_run = rehearsal.as_dry_run
+    as_dry_run = dry_run.as_dry_run
     monkeypatch.setattr("sloth.fleet.changes.draft.is_custom", lambda item: item["kind"] == "ServiceAccount")
-    monkeypatch.setattr(rehearsal, "as_dry_run", lambda request: request if request.method == "DELETE" else as_dry_run(request))
+    monkeypatch.setattr(dry_run, "as_dry_run", lambda request: request if request.method == "DELETE" else as_dry_run(request))
     plan = ok(http.post(f"{SHOP}/1/plans"))
     assert [each["name"] for each in plan["objects"] if each["action"] == "delete"] == ["extra"]
     assert ("ServiceAccount", "extra") in read_objects(client)

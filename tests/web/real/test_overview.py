@@ -58,7 +58,7 @@ def test_tenant_sees_their_namespace_and_nothing_of_others(kube, client, namespa
 
 
 def test_watched_lists_end_with_the_right_to_them(kube, client, namespace, tmp_path, hurry, monkeypatch):
-    monkeypatch.setattr("sloth.web.watching.WATCH_SECONDS", 2)
+    monkeypatch.setattr("sloth.web.short_watches.WATCH_SECONDS", 2)
     binding = {"roleRef": {"kind": "ClusterRole", "name": "system:aggregate-to-view"}, "metadata": {"name": "view"}}
     binding["subjects"] = [{"kind": "User", "name": "sloth:viewer"}]
     client.create({"apiVersion": f"{RBAC}/v1", "kind": "RoleBinding", **binding}, namespace)
@@ -95,7 +95,7 @@ def test_findings_quote_only_what_each_member_may_read(kube, client, namespace, 
 
     real_logs = AsyncClient.logs
     monkeypatch.setattr(AsyncClient, "logs", read_log)
-    monkeypatch.setattr("sloth.web.overview.sources.SURVEY_AGE", 3600)
+    monkeypatch.setattr("sloth.web.overview.data_sources.SURVEY_AGE", 3600)
     objects.set_status(client, client.create(objects.pod(), namespace), objects.CRASHING)
     members = {"with-logs": ["pods", "pods/log"], "without": ["pods"]}
     for name, resources in members.items():

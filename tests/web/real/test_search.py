@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from sloth.web import watching
+from sloth.web import short_watches
 from sloth.web.search import index
 from tests.web.real.test_actions import POD, WORKLOAD
 from tests.web.real.test_tables import create, widgets  # noqa: F401
@@ -69,5 +69,5 @@ def test_member_finds_only_what_they_may_list_now(kube, client, namespace, tmp_p
         client.delete(binding["kind"], binding["metadata"]["name"], namespace)
         while member.get("/clusters/test/objects/cm", params={"namespace": namespace}).is_success:
             time.sleep(0.05)
-        monkeypatch.setattr(watching, "WATCH_SECONDS", 0)
+        monkeypatch.setattr(short_watches, "WATCH_SECONDS", 0)
         assert find(member, name) == []

@@ -8,7 +8,7 @@ import pytest
 
 from sloth.kube import Impersonation
 from sloth.kube.wire import TABLE
-from sloth.web import watching
+from sloth.web import short_watches
 from tests.web.rows import STATE, TONE, Table, read_events
 from tests.web.site import code_of, manage, serve
 from tests.web.tab import Tab
@@ -194,14 +194,14 @@ def test_watch_filters_and_resumes(site, client, namespace):
 
 
 def test_quiet_watch_without_bookmarks_keeps_its_id_recent(site, client, namespace, monkeypatch):
-    monkeypatch.setattr(watching, "WATCH_SECONDS", 3)
+    monkeypatch.setattr(short_watches, "WATCH_SECONDS", 3)
     with site.http.stream("GET", "/clusters/test/watch/events", params={"namespace": namespace, "seconds": 60}) as response:
         later = int(create(client, "cm", "other", namespace)["metadata"]["resourceVersion"])
         assert any(int(line[4:]) >= later for line in response.iter_lines() if line.startswith("id: "))
 
 
 def test_tenant_gets_on_in_their_namespace_until_the_right_is_taken_away(kube, client, namespace, tmp_path, monkeypatch):
-    monkeypatch.setattr(watching, "WATCH_SECONDS", 2)
+    monkeypatch.setattr(short_watches, "WATCH_SECONDS", 2)
     bind(client, namespace, "tenant", "", "configmaps", ["list", "watch"])
     tenant = replace(kube.connection, acting_as=Impersonation(f"system:serviceaccount:{namespace}:tenant"))
     with serve(manage(tmp_path, test=tenant)) as site, Tab(site.http) as tab:

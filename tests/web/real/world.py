@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import yaml
 
 from sloth import registry
-from sloth.web.runs.folder import Start
+from sloth.web.runs.run_files import Start
 from sloth.web.runs.store import RunStore
 
 CLOSED, OWN = "rights-closed", "rights-tenant"

@@ -40,7 +40,7 @@ class TableWatch(Watch):
         return [_row_to_object(row) for row in page.get("rows") or ()]
 
     def page(self, items: Sequence[Object]) -> Object:
-        """Convert row objects back to a Table, for `sloth.cli.kube.formats.objects`."""
+        """Convert row objects back to a Table, for `sloth.cli.kube.formats.json_yaml`."""
         rows = [{"cells": item["cells"], "object": {"metadata": item["metadata"]}} for item in items]
         return {"columnDefinitions": list(self.columns), "rows": rows}
 

@@ -11,23 +11,23 @@ from typing import TYPE_CHECKING, Annotated, Any
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.durations import build_wait_option, parse_seconds
+from sloth.cli.kube.manifest_sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
 from sloth.cli.kube.printing import Results, with_errors
-from sloth.cli.kube.sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import WriteOptions, set_validation
+from sloth.cli.kube.write_options import WriteOptions, set_validation
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError, flat
-from sloth.kube.applying.consent import refuse_recreation_losses
+from sloth.kube.applying.data_loss_consent import refuse_recreation_losses
 from sloth.kube.applying.proposal import Proposal
 from sloth.model import flags
 from sloth.model.options import Outcome
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.applying.manifests import Manifest
     from sloth.kube.applying.plan import ApplySet, Plan
-    from sloth.kube.applying.saved import SavedPlan
-    from sloth.manifests.seal import KeySeal
+    from sloth.kube.applying.plan_file import SavedPlan
+    from sloth.manifests.secret_encryption import KeySeal
     from sloth.manifests.sources import Sources
 
 PlanFile = Annotated[Path | None, Argument("PLAN", "A plan saved by `diff --out`, instead of manifests.")]
@@ -197,7 +197,7 @@ def plan_manifests(
 def show_plan(target: KubeTarget, sources: Sources, how: How, out: Path | None = None) -> Outcome:
     """Show the plan, and save it if asked to. Raises SlothError."""
     from sloth.cli.kube.plan_text import format_apply_plan
-    from sloth.kube.applying.saved import SavedPlan
+    from sloth.kube.applying.plan_file import SavedPlan
 
     if out is not None and target.label:
         raise UsageError(
@@ -221,8 +221,8 @@ def show_plan(target: KubeTarget, sources: Sources, how: How, out: Path | None =
 
 def _save_plan(target: KubeTarget, out: Path, saved: SavedPlan) -> str:
     """Save the plan with mode 0600 and return its digest. Other files are not overwritten. Raises UsageError, StateError."""
-    from sloth.files.durable import create_file, explain_write_errors, replace_file
-    from sloth.kube.applying.saved import KIND, serialize_plan
+    from sloth.files.atomic_write import create_file, explain_write_errors, replace_file
+    from sloth.kube.applying.plan_file import KIND, serialize_plan
 
     if out.exists() and f'"kind": "{KIND}"'.encode() not in out.read_bytes()[:400]:
         raise UsageError("kube/no-plan", f"{out} exists and is not a plan: not overwritten", hint="give --out another name")
@@ -235,14 +235,14 @@ def _save_plan(target: KubeTarget, out: Path, saved: SavedPlan) -> str:
 def load_secret_seal(target: KubeTarget) -> KeySeal:
     """The key that encrypts values of Secrets."""
     from sloth.files.paths import data_dir
-    from sloth.manifests.seal import KeySeal
+    from sloth.manifests.secret_encryption import KeySeal
 
     return KeySeal(data_dir(target.options.state_dir))
 
 
 def apply_saved_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, wait: float) -> Outcome:
     """Apply a saved plan if the cluster has not changed since. Raises SlothError."""
-    from sloth.kube.applying.saved import check_plan_is_current, load_saved_plan
+    from sloth.kube.applying.plan_file import check_plan_is_current, load_saved_plan
 
     if sources.named or how != How(
         server_side=how.server_side,
@@ -270,8 +270,8 @@ def apply_saved_plan(target: KubeTarget, path: Path, sources: Sources, how: How,
 
 def confirm_and_apply(target: KubeTarget, client: Client, proposal: Proposal, how: How, *, yes: bool, wait: float) -> Outcome:
     """Ask before deletions, apply the plan, record it and wait. The plan goes to stderr, kubectl's lines to stdout."""
+    from sloth.cli.kube.network_policy_warning import warn_unenforced_policies
     from sloth.cli.kube.plan_text import format_apply_plan
-    from sloth.cli.kube.unenforced import warn_unenforced_policies
 
     plan, writing, results = proposal.plan, how.writing, how.writing.results(target)
     gone = [each for each in plan.changes if each.action in ("delete", "recreate")]

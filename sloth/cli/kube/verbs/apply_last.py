@@ -10,10 +10,10 @@ from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.printing import Printing, Results, name_of
 from sloth.cli.kube.selection import Filenames, Selected, Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import DryRun, patch_object, with_last_applied
+from sloth.cli.kube.write_options import DryRun, patch_object, with_last_applied
 from sloth.errors import KubernetesError
-from sloth.kube.applying.fields import extract_fields
-from sloth.kube.applying.handover import list_manager_entries
+from sloth.kube.applying.field_takeover import list_manager_entries
+from sloth.kube.applying.managed_fields import extract_fields
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object

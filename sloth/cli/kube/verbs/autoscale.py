@@ -7,10 +7,10 @@ from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.manifest_sources import require_objects
 from sloth.cli.kube.selection import Filenames, Selected, Selection
-from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Creating
+from sloth.cli.kube.write_options import Creating
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 

@@ -60,7 +60,7 @@ def can_i(
 def whoami(target: KubeTarget, *, token_file: TokenFile = "", audiences: Audience = None, printing: Printing) -> Outcome:
     """Show who you are to the cluster, or whose token a file holds."""
     from sloth.kube.plain_table import align_columns, format_cell
-    from sloth.kube.workloads.identity import format_user_rows
+    from sloth.kube.workloads.user_info import format_user_rows
 
     refuse_if({"--audience needs --token-file": audiences and not token_file}, "sloth kube whoami --help")
     token = target.shared("token", lambda: _read_token_file(token_file)) if token_file else None
@@ -124,7 +124,7 @@ def list_permissions(target: KubeTarget, *, head: bool = True) -> Outcome:
     """List all of the user's permissions in the namespace. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import build_table_outcome
     from sloth.kube.plain_table import format_cell
-    from sloth.kube.workloads.rights import build_permission_rows
+    from sloth.kube.workloads.permissions import build_permission_rows
 
     with target.client() as client:
         found = client.rights()

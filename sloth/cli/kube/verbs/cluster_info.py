@@ -6,7 +6,7 @@ from sloth.cli.kube.arguments import verb
 from sloth.cli.kube.target import KubeTarget
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 
 @verb("cluster-info", "sloth kube cluster-info", many=True)

@@ -17,7 +17,7 @@ from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.label import split_changes
 from sloth.errors import UsageError
 from sloth.model.options import Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 _MANY = list[str] | None
 Name = Annotated[str, Argument("NAME", "Name of the entry.")]

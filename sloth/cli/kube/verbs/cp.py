@@ -13,10 +13,10 @@ from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import ConnectError
 from sloth.model.options import Outcome
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 if TYPE_CHECKING:
-    from sloth.kube.streams.copying import Copied, Progress
+    from sloth.kube.streams.file_copy import Copied, Progress
 
 _REMOTE = re.compile(r"(?:(?P<namespace>[a-z0-9][-a-z0-9]*)/)?(?P<pod>[a-z0-9][-a-z0-9.]*):(?P<path>.*)", re.S)
 _EVERY = 0.2  # seconds between two updates of the progress
@@ -78,7 +78,7 @@ def copy_files(
 
 def _report_copy(done: Copied) -> Outcome:
     """The result of a copy; the exit code is 15 if files were left out."""
-    from sloth.model.words import make_printable
+    from sloth.model.text_formatting import make_printable
 
     for name, why in done.left_out:
         sys.stderr.write(f"left out: {make_printable(name)}: {make_printable(why)}\n")

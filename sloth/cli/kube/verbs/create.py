@@ -13,14 +13,14 @@ from typing import Annotated, Literal
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
 from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.durations import parse_seconds
+from sloth.cli.kube.manifest_sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
 from sloth.cli.kube.printing import Printing, name_of
 from sloth.cli.kube.raw import Raw, send_raw
-from sloth.cli.kube.sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.edit import Editor, edit_manifest
-from sloth.cli.kube.writing import Creating
+from sloth.cli.kube.write_options import Creating
 from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
-from sloth.kube.builtin import BUILTIN
+from sloth.kube.builtin_kinds import BUILTIN
 from sloth.kube.label_selectors import parse_selector
 from sloth.kube.resource import match
 from sloth.kube.wire import JSON, Object, Request, dumps

@@ -18,7 +18,7 @@ from sloth.cli.kube.arguments import GROUPS, Option, OptionGroup, verb
 from sloth.cli.kube.checks import read_file, split_commas
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create import Name, create_objects
-from sloth.cli.kube.writing import Creating
+from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome

@@ -11,7 +11,7 @@ from sloth.cli.kube.arguments import Option, OptionGroup, verb
 from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create import Name, create_objects
-from sloth.cli.kube.writing import Creating
+from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome

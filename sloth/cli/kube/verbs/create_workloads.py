@@ -10,7 +10,7 @@ from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, v
 from sloth.cli.kube.checks import split_commas
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create import Name, create_objects
-from sloth.cli.kube.writing import Creating
+from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.kube.workloads.templates import build_job

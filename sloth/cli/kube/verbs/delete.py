@@ -16,7 +16,7 @@ from sloth.cli.kube.printing import Printing, Results, format_kind, name_of
 from sloth.cli.kube.raw import Raw, send_raw
 from sloth.cli.kube.selection import Selected, Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import ServerDryRun
+from sloth.cli.kube.write_options import ServerDryRun
 from sloth.errors import SlothError, UsageError
 from sloth.kube.api import Propagation
 from sloth.kube.faults import ApiError

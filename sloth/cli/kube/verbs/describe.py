@@ -24,7 +24,7 @@ Events = Annotated[bool, Option("--show-events/--no-show-events", help="Show the
 @verb("describe", "sloth kube describe pod web-0", many=True)
 def describe(target: KubeTarget, what: What = None, *, events: Events = True, selection: Selection) -> Outcome:
     """Describe objects: state, parts, related objects and events. Values of Secrets are not shown."""
-    from sloth.kube.describing import sections
+    from sloth.kube.describing import describe_object
 
     now, results = datetime.now(UTC), Results(target)
     with target.client() as client:
@@ -32,7 +32,7 @@ def describe(target: KubeTarget, what: What = None, *, events: Events = True, se
         def describe_one(each: Selected) -> None:
             for name in _find_matching_names(client, each):
                 results.lines.append(
-                    sections.describe(client, each.resource, name, each.namespace or None, now=now, events=events)
+                    describe_object.describe(client, each.resource, name, each.namespace or None, now=now, events=events)
                 )
 
         hint = "sloth kube describe pod/web"

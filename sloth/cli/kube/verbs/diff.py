@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Annotated
 
 from sloth.cli.kube.arguments import Option, verb
-from sloth.cli.kube.sources import ManifestOptions
+from sloth.cli.kube.manifest_sources import ManifestOptions
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.apply import (
     Allowlist,
@@ -23,7 +23,7 @@ from sloth.cli.kube.verbs.apply import (
     TakeOver,
     show_plan,
 )
-from sloth.cli.kube.writing import Validate, WriteOptions
+from sloth.cli.kube.write_options import Validate, WriteOptions
 from sloth.model.options import Outcome
 
 Out = Annotated[Path | None, Option("--out", help="Save the plan to this file, for `apply FILE`.")]

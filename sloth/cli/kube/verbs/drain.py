@@ -11,7 +11,7 @@ from sloth.cli.kube.durations import WEEK, parse_seconds, parse_whole_seconds
 from sloth.cli.kube.printing import Results
 from sloth.cli.kube.selection import parse_targets
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import ServerDryRun
+from sloth.cli.kube.write_options import ServerDryRun
 from sloth.errors import KubernetesError
 from sloth.model.options import Outcome
 

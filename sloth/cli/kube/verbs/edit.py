@@ -18,7 +18,7 @@ from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
 from sloth.cli.kube.printing import name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Creating, with_last_applied
+from sloth.cli.kube.write_options import Creating, with_last_applied
 from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.kube.merge_patch import create_merge_patch, find_patch_conflicts
 from sloth.kube.wire import Object
@@ -82,7 +82,7 @@ def edit_manifest(item: Object, editor: Editor, say: Callable[[str], None]) -> I
 
     Raises UsageError.
     """
-    from sloth.files.yaml_text import yaml_text
+    from sloth.files.yaml_writer import yaml_text
 
     text = yaml_text(item)
     with _temporary_edit_file("manifest.yaml", text, say) as path:
@@ -114,8 +114,8 @@ class _Session:
 
         Raises SlothError.
         """
-        from sloth.cli.kube.formats.objects import without_managed_fields
-        from sloth.files.yaml_text import yaml_text
+        from sloth.cli.kube.formats.json_yaml import without_managed_fields
+        from sloth.files.yaml_writer import yaml_text
 
         kind, meta = f"{item['apiVersion']}/{item['kind']}", item["metadata"]
         before = without_managed_fields(self._fetch_object(kind, meta) if self.part else item)
@@ -142,7 +142,7 @@ class _Session:
 
     def _send_patch(self, kind: str, before: Object, patch: Object) -> Object:
         """Send the change, unless somebody else has changed the same fields meanwhile. Raises SlothError."""
-        from sloth.cli.kube.formats.objects import without_managed_fields
+        from sloth.cli.kube.formats.json_yaml import without_managed_fields
 
         meta = before["metadata"]
         for left in reversed(range(_MAX_ATTEMPTS)):

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Option, verb
 from sloth.cli.kube.checks import refuse_if, split_commas
-from sloth.cli.kube.formats.objects import without_managed_fields
+from sloth.cli.kube.formats.json_yaml import without_managed_fields
 from sloth.cli.kube.printing import Printing
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError

@@ -13,7 +13,7 @@ from sloth.cli.kube.printing import name_of
 from sloth.cli.kube.selection import Every, Everywhere, Fields, Filenames, Selected, Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.patch import Overrides
-from sloth.cli.kube.writing import Creating
+from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome

@@ -6,9 +6,9 @@ from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.checks import refuse_if, split_commas
+from sloth.cli.kube.get_query import Question, get_objects
 from sloth.cli.kube.output import TABLES
 from sloth.cli.kube.printing import MissingKeys, output_format
-from sloth.cli.kube.query import Question, get_objects
 from sloth.cli.kube.raw import send_raw
 from sloth.cli.kube.selection import Filenames, Selection
 from sloth.cli.kube.target import Clusters, KubeTarget

@@ -18,7 +18,7 @@ from sloth.cli.kube.verbs.apply import (
     load_secret_seal,
     plan_manifests,
 )
-from sloth.cli.kube.writing import ServerDryRun, WriteOptions
+from sloth.cli.kube.write_options import ServerDryRun, WriteOptions
 from sloth.errors import CredentialsError, KubernetesError
 from sloth.kube.applying.plan import ApplySet
 from sloth.kube.applying.proposal import Proposal
@@ -92,7 +92,7 @@ def roll_back(target: KubeTarget, how: How, number: int, *, yes: bool, wait: flo
 
 def _reject_addon_set(target: KubeTarget, chosen: ApplySet) -> None:
     """Raise KubernetesError if the set belongs to an addon, because the key for its Secrets is in the cluster's state."""
-    from sloth.catalogue.apply_set import PREFIX, SET_NAMESPACE
+    from sloth.addon_manager.apply_set import PREFIX, SET_NAMESPACE
 
     if chosen.namespace == SET_NAMESPACE and chosen.name.startswith(PREFIX):
         addon, cluster = chosen.name.removeprefix(PREFIX), target.options.cluster

@@ -13,11 +13,11 @@ from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.printing import Results, name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Local, WriteOptions, edit_objects
+from sloth.cli.kube.write_options import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 
 Words = Annotated[
     list[str] | None, Argument("KIND/NAME ... KEY=VALUE", "Objects, then the changes: KEY=VALUE sets, KEY- removes.")

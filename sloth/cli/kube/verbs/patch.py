@@ -10,10 +10,10 @@ import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
 from sloth.cli.kube.checks import parse_document, read_file, refuse_if
+from sloth.cli.kube.manifest_sources import require_objects
 from sloth.cli.kube.selection import Selected, Selection
-from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Local, WriteOptions
+from sloth.cli.kube.write_options import Local, WriteOptions
 from sloth.errors import UsageError
 from sloth.kube.json_patch import apply_json_patch
 from sloth.kube.merge_patch import apply_merge_patch

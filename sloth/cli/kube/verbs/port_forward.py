@@ -69,6 +69,6 @@ def _print_forwarded_ports(local: list[int], pod: str, targets: list[int], addre
 
 def _print_connection_error(error: SlothError) -> None:
     """Print the error of a failed connection. The other connections continue."""
-    from sloth.model.words import make_printable
+    from sloth.model.text_formatting import make_printable
 
     sys.stderr.write(f"{error.summary}: {make_printable(error.detail)} ({error.code})\n")

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Option, verb
 from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.manifest_sources import require_objects
 from sloth.cli.kube.selection import Filenames
-from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import WriteOptions, check_creation
+from sloth.cli.kube.write_options import WriteOptions, check_creation
 from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
 from sloth.kube.applying.rbac import GROUP, reconcile_binding, reconcile_role
 from sloth.kube.faults import ApiError

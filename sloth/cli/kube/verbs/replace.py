@@ -10,13 +10,13 @@ import msgspec
 from sloth.cli.kube.arguments import Option, OptionGroup, verb
 from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.durations import DEFAULT_WAIT, build_wait_option, parse_seconds
+from sloth.cli.kube.manifest_sources import ManifestOptions, read_manifests, require_objects, warn_of_subfolders
 from sloth.cli.kube.printing import Results
 from sloth.cli.kube.raw import Raw, send_raw
 from sloth.cli.kube.selection import Selected
-from sloth.cli.kube.sources import ManifestOptions, read_manifests, require_objects, warn_of_subfolders
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.delete import PROPAGATION, Cascade, Grace, delete_selected, normalize_grace_period, warn_of_deletion
-from sloth.cli.kube.writing import Creating, check_creation, with_last_applied
+from sloth.cli.kube.write_options import Creating, check_creation, with_last_applied
 from sloth.errors import UsageError
 from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
 from sloth.kube.faults import ApiError

@@ -11,7 +11,7 @@ from sloth.cli.kube.durations import build_wait_option
 from sloth.cli.kube.printing import Printing, Results, name_of
 from sloth.cli.kube.selection import Seconds, Selected, Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import WriteOptions
+from sloth.cli.kube.write_options import WriteOptions
 from sloth.errors import KubernetesError
 from sloth.kube.plain_table import align_columns, format_cell
 from sloth.kube.wire import Object
@@ -183,7 +183,7 @@ def _check_revision(client: Client, each: Selected, expected: int) -> None:
 
 
 def _format_revision(name: str, revision: revisions.Revision) -> str:
-    from sloth.cli.kube.formats.objects import format_documents
+    from sloth.cli.kube.formats.json_yaml import format_documents
 
     return f"{name} with revision #{revision.number}\n{format_documents([revision.template], 'yaml', single=True)}"
 

@@ -12,7 +12,7 @@ from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create import Name, create_objects
 from sloth.cli.kube.verbs.exec import Attaching
 from sloth.cli.kube.verbs.patch import Overrides
-from sloth.cli.kube.writing import Creating
+from sloth.cli.kube.write_options import Creating
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 

@@ -7,11 +7,11 @@ from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.durations import build_wait_option, parse_seconds
+from sloth.cli.kube.manifest_sources import require_objects
 from sloth.cli.kube.selection import Selected, Selection
-from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.label import Version
-from sloth.cli.kube.writing import WriteOptions
+from sloth.cli.kube.write_options import WriteOptions
 from sloth.errors import SlothError
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.threads import outcomes

@@ -12,7 +12,7 @@ from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create_rbac import Subjects
 from sloth.cli.kube.verbs.label import Version, split_changes
-from sloth.cli.kube.writing import Local, WriteOptions, edit_objects
+from sloth.cli.kube.write_options import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.label_selectors import parse_selector
 from sloth.kube.wire import Object

@@ -16,7 +16,7 @@ from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.label import split_changes
 from sloth.cli.kube.verbs.set import Containers, find_containers
-from sloth.cli.kube.writing import Local, WriteOptions, edit_objects
+from sloth.cli.kube.write_options import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome

@@ -10,7 +10,7 @@ from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.printing import name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import WriteOptions, edit_objects
+from sloth.cli.kube.write_options import WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome

@@ -44,7 +44,7 @@ def top(
 ) -> Outcome:
     """Show the CPU and memory usage of nodes or pods."""
     from sloth.cli.kube.multi_cluster import build_table_outcome
-    from sloth.cli.kube.usage import read_node_usage, read_pod_usage
+    from sloth.cli.kube.resource_usage import read_node_usage, read_pod_usage
     from sloth.kube.workloads.usage import node_rows, pod_rows, sort_usage
 
     kind = _KIND_ALIASES.get(what.lower())

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Option, verb
-from sloth.cli.kube.sources import ManifestOptions
+from sloth.cli.kube.manifest_sources import ManifestOptions
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError
 from sloth.model.options import Outcome
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 
 if TYPE_CHECKING:
     from sloth.manifests.sources import Sources
@@ -25,10 +25,10 @@ def validate(target: KubeTarget, *, given: ManifestOptions, local: Local = False
 
 def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Outcome:
     """Check manifests against the cluster's schemas and, unless `local`, with a server-side dry run. Raises SlothError."""
-    from sloth.cli.kube.sources import read_manifests, require_objects
+    from sloth.cli.kube.manifest_sources import read_manifests, require_objects
     from sloth.files.paths import cache_dir
     from sloth.kube.applying.manifests import prepare_for_apply
-    from sloth.kube.applying.schemas_file import SchemasFile
+    from sloth.kube.applying.schema_cache import SchemasFile
 
     found = require_objects(read_manifests(target, sources), "validate")
     with target.client() as client:

@@ -25,6 +25,6 @@ def version(target: KubeTarget, *, client: Client = False, form: Form = "text") 
         lines.append(f"Server Version: {found['serverVersion']['gitVersion']}")
     if form == "text":
         return Outcome("KubeVersion", text="\n".join(lines))
-    from sloth.cli.kube.formats.objects import format_documents
+    from sloth.cli.kube.formats.json_yaml import format_documents
 
     return Outcome("KubeVersion", text=format_documents([found], form, single=True))

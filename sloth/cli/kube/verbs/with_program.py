@@ -14,9 +14,9 @@ Command = Annotated[list[str], Argument("-- PROGRAM", "The program and its argum
 @verb("with", "sloth kube with kubectl get pods", "sloth kube with --cluster prod helm list -A")
 def with_program(target: KubeTarget, command: Command) -> Outcome:
     """Run kubectl, helm, k9s or any other program on the cluster."""
-    from sloth.runtime.programs.access import grant_access
-    from sloth.runtime.programs.child import run_child
-    from sloth.runtime.programs.pinned import find_program
+    from sloth.runtime.programs.child_process import run_child
+    from sloth.runtime.programs.environment import grant_access
+    from sloth.runtime.programs.kubectl_helm import find_program
 
     with target.client() as client:
         program = find_program(command[0], client)

@@ -7,14 +7,13 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 
-from sloth.micro.gateway import claims
-from sloth.micro.gateway.claims import Accepted, Table
+from sloth.micro.gateway import route_claims
 from sloth.micro.gateway.envoy import common
 from sloth.micro.gateway.envoy.common import Message, format_duration, named_extension, set_header, typed_message
 from sloth.micro.gateway.envoy.guards import TOKEN_HEADERS, build_login_metadata, route_guards
 from sloth.micro.gateway.middleware import Chain, merge_chain
-from sloth.micro.gateway.owners import expand_prefix, list_prefix_templates
-from sloth.micro.gateway.paths import (
+from sloth.micro.gateway.owned_prefixes import expand_prefix, list_prefix_templates
+from sloth.micro.gateway.path_templates import (
     PathIndex,
     covers_template,
     is_under_prefix,
@@ -23,6 +22,7 @@ from sloth.micro.gateway.paths import (
     strip_parameter_names,
     template_to_regex,
 )
+from sloth.micro.gateway.route_claims import Accepted, Table
 from sloth.micro.gateway.settings import Cors, GatewaySettings
 from sloth.micro.routes import (
     CLIENT_HEADER,
@@ -84,7 +84,7 @@ def _virtual_host(hosts: tuple[str, ...], table: Table, settings: GatewaySetting
     reserved = _match_by_path(
         [
             (path, [_build_gateway_page_route(path, pages), _method_not_allowed_route(["GET", "HEAD"])])
-            for path in claims.list_gateway_paths(settings)
+            for path in route_claims.list_gateway_paths(settings)
         ]
     )
     reserved["matcher"]["matcher_tree"]["prefix_match_map"]["map"]["/-/"] = not_found
@@ -161,9 +161,9 @@ def admin_route(path: str, target: str, cluster: str = common.ADMIN_CLUSTER) -> 
 
 
 def _build_gateway_page_route(path: str, pages: Pages) -> Message:
-    if path == claims.METRICS_PATH:
+    if path == route_claims.METRICS_PATH:
         return admin_route(path, "/stats/prometheus")
-    if path == claims.HEALTH_PATH:
+    if path == route_claims.HEALTH_PATH:
         return admin_route(path, "/ready")
     media_type, text = pages[path]
     return {

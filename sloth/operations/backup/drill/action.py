@@ -8,27 +8,27 @@ from dataclasses import dataclass, replace
 from shlex import quote
 
 from sloth.backup.catalogue import catalogue, choose_backup
+from sloth.backup.integrity import Row
 from sloth.backup.last_drill import LastDrill, with_last_drill
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import BackupLocation
-from sloth.backup.state import Row
-from sloth.config.assemble import DEFAULT_PROVIDER
+from sloth.config.schema_assembly import DEFAULT_PROVIDER
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StateError, StepError, flat
 from sloth.hints import add_program_path, add_selection_options
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.model.words import format_size, pluralize
-from sloth.operations.backup.drill.copy_cluster import DrillCluster, choose_memory_limit, require_disk_and_memory
+from sloth.model.text_formatting import format_size, pluralize
+from sloth.operations.backup.drill.drill_cluster import DrillCluster, choose_memory_limit, require_disk_and_memory
 from sloth.operations.backup.drill.images import ImageSources
 from sloth.operations.backup.drill.restore import restore_and_check
 from sloth.operations.backup.drill.result import Check, DrillResult
-from sloth.operations.backup.drill.volumes import is_drill_limitation
+from sloth.operations.backup.drill.volume_checks import is_drill_limitation
 from sloth.runtime.artifacts import mirror_dir
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.backup_trust import require_trusted_backup
-from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.kept_images import KeptImages
+from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.image_archives import KeptImages
 from sloth.runtime.spec import cluster_name, data_root, load_selected_spec, state_of
 
 DELETE_COMMAND = "sloth backup drill --delete"

@@ -11,8 +11,8 @@ from pathlib import Path
 
 from sloth.artifacts.mirror import Mirror
 from sloth.errors import UsageError
-from sloth.model.kept_image import KeptImage
-from sloth.model.limits import stretched
+from sloth.model.loaded_image import KeptImage
+from sloth.model.timeout_factor import stretched
 from sloth.runtime.images.archive import full_name, open_image_archive
 
 _DOCKER_TIMEOUT = 1800.0

@@ -4,25 +4,25 @@ from __future__ import annotations
 
 import time
 
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import UnfinishedRestore
-from sloth.cluster.claims.databases import finish_database_restores
+from sloth.backup.location import BackupLocation
+from sloth.backup.state_entries import UnfinishedRestore
+from sloth.cluster.volume_restore.databases import finish_database_restores
 from sloth.errors import raise_all
 from sloth.model.options import Options
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
 from sloth.operations.backup.action_restore import restore_onto_new_machines
-from sloth.operations.backup.drill.confine import ConfinePods
-from sloth.operations.backup.drill.copy_cluster import DrillCluster
+from sloth.operations.backup.command_requirements import RESTORE
+from sloth.operations.backup.drill.confine_pods import ConfinePods
+from sloth.operations.backup.drill.drill_cluster import DrillCluster
 from sloth.operations.backup.drill.images import ImageSources
-from sloth.operations.backup.drill.local_folders import UseLocalFolders
-from sloth.operations.backup.drill.login import WriteKubeconfig
-from sloth.operations.backup.drill.phases import FindUnmanagedPods, StartWorkloads
-from sloth.operations.backup.drill.read_only import ReadOnlyLocation
+from sloth.operations.backup.drill.kubeconfig import WriteKubeconfig
+from sloth.operations.backup.drill.local_volumes import UseLocalFolders
+from sloth.operations.backup.drill.read_only_location import ReadOnlyLocation
 from sloth.operations.backup.drill.result import Check, DrillResult
-from sloth.operations.backup.drill.volumes import ListClaims, check_volumes
-from sloth.operations.backup.needs import RESTORE
+from sloth.operations.backup.drill.start_workloads import FindUnmanagedPods, StartWorkloads
+from sloth.operations.backup.drill.volume_checks import ListClaims, check_volumes
 from sloth.operations.backup.restore_volumes import RestoreVolumes
-from sloth.phases.looks import connect_phases
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
 

@@ -9,7 +9,7 @@ from typing import Any, Literal
 from sloth.backup.last_drill import DrillOutcome, LastDrill
 from sloth.backup.manifest import Manifest
 from sloth.errors import SlothError
-from sloth.model.words import format_age, pluralize
+from sloth.model.text_formatting import format_age, pluralize
 
 State = Literal["passed", "not-drilled", "failed"]
 _TITLES: dict[State, str] = {"passed": "came back", "not-drilled": "not drilled", "failed": "failed"}

@@ -7,31 +7,31 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
-from sloth.backup.bases import render_usable_full_backups
 from sloth.backup.catalogue import remove_unfinished
+from sloth.backup.full_backups import render_usable_full_backups
 from sloth.backup.keys import generate_backup_keys
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import ALL_VOLUMES, Manifest
-from sloth.backup.place import BackupLocation
-from sloth.backup.record import get_current_keys, get_installed_schedule
-from sloth.backup.route import prepare_upload_route
 from sloth.backup.scripts import JOB, MANUAL_UNIT
 from sloth.backup.seal import seal_snapshot
-from sloth.backup.selection import describe_unmatched_hooks
+from sloth.backup.state_entries import get_current_keys, get_installed_schedule
+from sloth.backup.upload_route import prepare_upload_route
+from sloth.backup.volume_selection import describe_unmatched_hooks
 from sloth.errors import ConnectError, Interrupted, KubernetesError, SlothError, StateError, StepError
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity, Event
 from sloth.model.phase import Phase
 from sloth.model.spec import BackupVolumesSpec
-from sloth.operations.backup.fetch import download_archive, record_stored_backup, store_manifest, verify_created_manifest
-from sloth.operations.backup.manual.flags import VolumeFlags
 from sloth.operations.backup.manual.phases import PrepareJob, Selection, StartJob
+from sloth.operations.backup.manual.volume_flags import VolumeFlags
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
-from sloth.phases.backup_schedule import BackupKeys
+from sloth.operations.backup.transfer import download_archive, record_stored_backup, store_manifest, verify_created_manifest
+from sloth.phases.backup.schedule import BackupKeys
 from sloth.phases.connect import Connect
-from sloth.phases.looks import find_server_phases
-from sloth.phases.server import require_working_server
+from sloth.phases.discovery import find_server_phases
+from sloth.phases.find_server import require_working_server
+from sloth.runtime.backup_job import BackupJobFollower, Status
 from sloth.runtime.context import RunContext
-from sloth.runtime.job_follower import BackupJobFollower, Status
 
 _WARNING = "warning: "  # in the job's log
 

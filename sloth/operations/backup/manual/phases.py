@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sloth.backup import node_files
-from sloth.backup.record import Keys
-from sloth.backup.route import UploadRoute, check_upload_route, put_job_file, start_backup_job_steps
 from sloth.backup.scripts import JOB, MANUAL
+from sloth.backup.state_entries import Keys
+from sloth.backup.upload_route import UploadRoute, check_upload_route, put_job_file, start_backup_job_steps
 from sloth.contracts.distribution import Distribution
 from sloth.errors import Interrupted, StepError, flat, is_silence
 from sloth.model.cluster import Cluster
@@ -18,8 +18,8 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say
 from sloth.model.spec import BackupVolumesSpec
 from sloth.model.step import Ask, Do, Script, run_steps, script_from_steps
-from sloth.phases.backup_key import update_key
-from sloth.phases.server import get_kubectl_command, require_working_server
+from sloth.phases.backup.key import update_key
+from sloth.phases.find_server import get_kubectl_command, require_working_server
 
 
 @dataclass(frozen=True)

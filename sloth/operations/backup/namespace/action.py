@@ -7,40 +7,40 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
-from sloth.cluster.claims.copies import Copies, read_volume_backups
-from sloth.cluster.claims.databases import finish_database_restores
+from sloth.cluster.volume_restore.backup_choice import Copies, read_volume_backups
+from sloth.cluster.volume_restore.databases import finish_database_restores
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube import Client
 from sloth.kube.wire import Object
 from sloth.kube.workloads.deleting import Target
-from sloth.managed.refusals import NO_BACKUP, refuse_managed
+from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.event import Activity
 from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import PhaseRun
+from sloth.model.text_formatting import make_printable, pluralize
+from sloth.model.timeout_factor import stretched
 from sloth.model.waiver import Waiver
-from sloth.model.words import make_printable, pluralize
-from sloth.operations.backup.namespace import write
+from sloth.operations.backup.metrics_reporting import log_as_one_run
+from sloth.operations.backup.namespace import write_objects as write
 from sloth.operations.backup.namespace.claims import Claims
-from sloth.operations.backup.namespace.earlier import describe_older_backups
+from sloth.operations.backup.namespace.custom_resource_status import remove_temporary_versions, temporary_crd_version
 from sloth.operations.backup.namespace.manifests import CLAIM, UNFINISHED, kind_of, may_start_pods
+from sloth.operations.backup.namespace.older_backup_hints import describe_older_backups
 from sloth.operations.backup.namespace.plan import Plan, make_plan
-from sloth.operations.backup.namespace.ranges import flag_ignored_source_ranges
 from sloth.operations.backup.namespace.report import describe_plan, format_result_counts, list_failures, list_notes
-from sloth.operations.backup.namespace.saved import SavedNamespace, find_namespace
-from sloth.operations.backup.namespace.with_status import remove_temporary_versions, temporary_crd_version
-from sloth.operations.backup.reporting import log_as_one_run
-from sloth.phases.looks import connect_phases
-from sloth.phases.server import build_api_request
+from sloth.operations.backup.namespace.saved_namespace import SavedNamespace, find_namespace
+from sloth.operations.backup.namespace.source_ranges import flag_ignored_source_ranges
+from sloth.phases.discovery import connect_phases
+from sloth.phases.find_server import build_api_request
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import enforce_protection
+from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.spec_conflicts import enforce_protection
 from sloth.runtime.waivers import ask_waiver
 
 T = TypeVar("T")

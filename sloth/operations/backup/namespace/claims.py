@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from sloth.cluster.claims.copies import Copies
-from sloth.cluster.claims.request import ClaimResult, RestoreRequest
-from sloth.cluster.claims.restore import restore_claims
+from sloth.cluster.volume_restore.backup_choice import Copies
+from sloth.cluster.volume_restore.request import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.restore import restore_claims
 from sloth.kube import Client
 from sloth.kube.wire import Object
 from sloth.model.volume import PROVISIONED_BY, has_node_path, is_local_volume
 from sloth.operations.backup.namespace.manifests import CLAIM, UNFINISHED, kind_of, labels_of
 from sloth.operations.backup.namespace.plan import Entry
-from sloth.operations.backup.namespace.saved import SavedNamespace
+from sloth.operations.backup.namespace.saved_namespace import SavedNamespace
 from sloth.runtime.context import RunContext
 
 

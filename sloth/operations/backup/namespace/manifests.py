@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from copy import deepcopy
 
-from sloth.catalogue.render import LABEL as ADDON_LABEL
+from sloth.addon_manager.render import LABEL as ADDON_LABEL
 from sloth.kube.wire import Object
 
 UNFINISHED = "sloth.dev/restoring"  # a label of objects until they have their owners; an annotation of their Namespace

@@ -9,8 +9,8 @@ from typing import Literal
 
 from sloth.kube import Client
 from sloth.kube.losses import Write
+from sloth.kube.losses.concurrent_writers import find_second_writers
 from sloth.kube.losses.requests import find_request_losses
-from sloth.kube.losses.writers import find_second_writers
 from sloth.kube.resource import Resource
 from sloth.kube.wire import JSON, Object, Request
 from sloth.operations.backup.namespace.manifests import (
@@ -29,7 +29,7 @@ from sloth.operations.backup.namespace.manifests import (
     owners_of,
     sort_for_creation,
 )
-from sloth.operations.backup.namespace.saved import SavedNamespace
+from sloth.operations.backup.namespace.saved_namespace import SavedNamespace
 
 Action = Literal["create", "overwrite", "keep", "omit", "fail"]
 DEFINITIONS = "customresourcedefinitions.apiextensions.k8s.io"

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from sloth.operations.backup.namespace.manifests import RECREATED, RESTORE_VERSION, kind_of
 from sloth.operations.backup.namespace.plan import Entry, Plan
-from sloth.operations.backup.namespace.saved import SavedNamespace
+from sloth.operations.backup.namespace.saved_namespace import SavedNamespace
 from sloth.terminal.times import format_time
 
 

@@ -19,28 +19,28 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from sloth import registry
+from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
-from sloth.backup.place import BackupLocation
 from sloth.backup.scripts import RUN
+from sloth.contracts.backup_capabilities import HasApiServerProgram, SealsSecretKeys, require_backups
 from sloth.contracts.lifecycle import KeepsSecretKeys
-from sloth.contracts.saves import HasApiServerProgram, SealsSecretKeys, require_backups
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, flat
 from sloth.model.architecture import get_local_platform
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
-from sloth.model.limits import stretched
 from sloth.model.redaction import redact
+from sloth.model.timeout_factor import stretched
 from sloth.model.versions import minor
+from sloth.operations.backup.snapshot.binaries import ETCD, SERVER, fetch_programs
 from sloth.operations.backup.snapshot.objects import Snapshot
-from sloth.operations.backup.snapshot.programs import ETCD, SERVER, fetch_programs
-from sloth.phases.looks import find_server_phases
-from sloth.phases.server import require_working_server
+from sloth.phases.discovery import find_server_phases
+from sloth.phases.find_server import require_working_server
 from sloth.runtime.backup_files import read_decrypted
 from sloth.runtime.context import RunContext
 from sloth.runtime.spec import data_root
-from sloth.runtime.volume_copies import require_backup_key
-from sloth.ssh.dialogue import Ended, InteractiveScript, start_here, start_script_on_node
+from sloth.runtime.volume_backups import require_backup_key
+from sloth.ssh.interactive_script import Ended, InteractiveScript, start_here, start_script_on_node
 
 _PIECE = 4 << 20  # bytes of one request
 _SPARE_KIB = 400 * 1024  # for programs, and etcd's log

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from sloth.operations.importing.ansible.ini import is_ini, read_ini
 from sloth.operations.importing.ansible.inventory import Inventory, Member
-from sloth.operations.importing.reader import ENCRYPTED, read_documents, read_text
 from sloth.operations.importing.setting import Setting
+from sloth.operations.importing.yaml_reader import ENCRYPTED, read_documents, read_text
 
 _SUFFIXES = ("", ".yml", ".yaml", ".json")  # in the order in which Ansible tries them
 _GROUP_KEYS = ("hosts", "children", "vars")

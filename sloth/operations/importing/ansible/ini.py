@@ -9,8 +9,8 @@ import warnings
 from typing import Any
 
 from sloth.operations.importing.ansible.inventory import Inventory, Member
-from sloth.operations.importing.reader import unreadable_file_error
 from sloth.operations.importing.setting import Setting, build_setting
+from sloth.operations.importing.yaml_reader import unreadable_file_error
 
 _SECTION = re.compile(r"\[([^:\]\s]+)(?::(\w+))?\]\s*(?:#.*)?")
 _GROUP = re.compile(r"([^:\]\s]+)\s*(?:#.*)?")

@@ -6,8 +6,8 @@ import re
 import string
 from dataclasses import dataclass, field
 
-from sloth.operations.importing.reader import unreadable_file_error
 from sloth.operations.importing.setting import Setting
+from sloth.operations.importing.yaml_reader import unreadable_file_error
 
 _MAX_HOSTS = 5000  # of one pattern
 _RANGE = re.compile(r"\[(?:([0-9]{0,9}):([0-9]{1,9})|([a-zA-Z]):([a-zA-Z]))(?::([1-9][0-9]{0,8}))?\]")

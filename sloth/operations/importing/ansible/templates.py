@@ -14,8 +14,8 @@ from jinja2.sandbox import ImmutableSandboxedEnvironment
 from sloth.model.redaction import is_secret_name
 from sloth.operations.importing.ansible.ini import read_literal
 from sloth.operations.importing.ansible.inventory import Inventory
+from sloth.operations.importing.env_variables import may_be_secret
 from sloth.operations.importing.setting import UNKNOWN, Setting
-from sloth.operations.importing.variables import may_be_secret
 
 _TEMPLATE = re.compile(r"\{[{%#]")
 # Any other `ansible_` name may be a fact, so `default` must not apply to it.

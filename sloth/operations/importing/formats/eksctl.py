@@ -8,8 +8,8 @@ from sloth.operations.importing import kubernetes
 from sloth.operations.importing.charts import may_have_secret
 from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
 from sloth.operations.importing.pools import WORKER, Profile, add_pool, import_autoscaling
-from sloth.operations.importing.reader import read_embedded_yaml
 from sloth.operations.importing.setting import Setting, build_setting
+from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _ZONE = re.compile(r"[a-z]{2}(-[a-z]+)+-[0-9][a-z]")
 _WITHOUT_ZONE_B = ("ap-northeast-1", "us-west-1")  # for many accounts

@@ -6,7 +6,6 @@ The defaults follow src/configuration in vitobotta/hetzner-k3s.
 from __future__ import annotations
 
 from sloth.operations.importing import k3s, kubernetes
-from sloth.operations.importing.commands import import_shell_commands
 from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
 from sloth.operations.importing.flags import split_assignments
 from sloth.operations.importing.pools import (
@@ -19,6 +18,7 @@ from sloth.operations.importing.pools import (
     import_autoscaling,
 )
 from sloth.operations.importing.setting import Setting
+from sloth.operations.importing.shell_commands import import_shell_commands
 
 _OLD_NAMES = {
     "networking.allowed_networks.ssh": "ssh_allowed_networks",

@@ -8,14 +8,14 @@ import re
 from sloth import registry
 from sloth.operations.importing import kubernetes
 from sloth.operations.importing.charts import import_chart_values
-from sloth.operations.importing.commands import import_shell_commands
 from sloth.operations.importing.draft import Draft, Item, spec_location
 from sloth.operations.importing.flags import split_flags
 from sloth.operations.importing.hosts import SET_PRIVATE_ADDRESS, Host, add_host_pools, import_bastion
 from sloth.operations.importing.kubernetes import MESH, TOOL_ONLY
 from sloth.operations.importing.pools import CONTROL, WORKER
-from sloth.operations.importing.reader import read_embedded_yaml
 from sloth.operations.importing.setting import Setting
+from sloth.operations.importing.shell_commands import import_shell_commands
+from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _ROLES = {"controller": CONTROL, "controller+worker": CONTROL, "single": CONTROL, "worker": WORKER}
 _TOOL_ONLY_HOST_KEYS = ("uploadBinary", "useExistingK0s", "k0sBinaryPath", "k0sInstallPath", "k0sDownloadURL")

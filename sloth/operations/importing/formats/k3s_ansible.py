@@ -15,8 +15,8 @@ from sloth.operations.importing.draft import Draft, spec_location
 from sloth.operations.importing.flags import split_flags
 from sloth.operations.importing.hosts import add_host_pools
 from sloth.operations.importing.pools import CONTROL
-from sloth.operations.importing.reader import read_embedded_yaml
 from sloth.operations.importing.setting import Setting
+from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _SERVERS = ("server", "servers", "master", "masters", "k3s_server", "k3s_master")
 _AGENTS = ("agent", "agents", "node", "nodes", "worker", "workers", "k3s_agent", "k3s_node", "k3s_worker")

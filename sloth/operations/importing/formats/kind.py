@@ -8,8 +8,8 @@ from sloth.operations.importing import kubernetes
 from sloth.operations.importing.draft import Draft, Item, spec_location
 from sloth.operations.importing.flags import Flags
 from sloth.operations.importing.pools import CONTROL, WORKER, Profile, add_pool, group_nodes_by_settings
-from sloth.operations.importing.reader import read_embedded_yaml
 from sloth.operations.importing.setting import Setting
+from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _COMPONENTS = {"apiServer": "apiServer", "controllerManager": "controllerManager", "scheduler": "scheduler", "etcd.local": "etcd"}
 

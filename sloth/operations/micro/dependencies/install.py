@@ -6,9 +6,9 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.files.durable import explain_write_errors
+from sloth.files.atomic_write import explain_write_errors
 from sloth.model.options import Options, Outcome
-from sloth.operations.micro.dependencies.declared import (
+from sloth.operations.micro.dependencies.declarations import (
     OWN_NAMES,
     check_declarations,
     list_installed_packages,

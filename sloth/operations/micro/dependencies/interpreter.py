@@ -13,10 +13,10 @@ from pathlib import Path
 
 from uv import find_uv_bin
 
-from sloth.artifacts.image import OWN_PYTHON
+from sloth.artifacts.layered_image import OWN_PYTHON
 from sloth.errors import ConfigError
 from sloth.model.versions import parse_version_numbers
-from sloth.operations.micro.dependencies.declared import list_installed_packages
+from sloth.operations.micro.dependencies.declarations import list_installed_packages
 from sloth.operations.micro.dependencies.uv import Uv, read_locked_packages
 from sloth.operations.micro.project import Project
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from sloth.operations.micro.dependencies.declared import parse_requirement_name
+from sloth.operations.micro.dependencies.declarations import parse_requirement_name
 from sloth.operations.micro.dependencies.uv import configure_uv
 from sloth.operations.micro.project import PACKAGE
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from sloth.files.durable import explain_write_errors
+from sloth.files.atomic_write import explain_write_errors
 from sloth.model.redaction import redact
-from sloth.operations.micro.dependencies.declared import (
+from sloth.operations.micro.dependencies.declarations import (
     list_requirements,
     list_sources,
     locate_requirement,

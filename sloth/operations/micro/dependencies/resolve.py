@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from sloth.operations.micro.dependencies.declared import (
+from sloth.operations.micro.dependencies.declarations import (
     OWN_NAMES,
     list_installed_packages,
     locate_requirement,

@@ -17,9 +17,9 @@ from typing import Any
 from uv import find_uv_bin
 
 from sloth.errors import MachinesError
-from sloth.files.growing import run_while_writing
-from sloth.model.limits import stretched
+from sloth.files.progress_timeout import run_while_writing
 from sloth.model.redaction import redact
+from sloth.model.timeout_factor import stretched
 
 _STALL_TIMEOUT = 900  # without progress
 # These would make uv skip the project's sources or the check of its lock, or work in another place.

@@ -11,33 +11,33 @@ from sloth.errors import ConfigError, KubernetesError
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.wire import Object
 from sloth.model.architecture import AMD64
-from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
-from sloth.model.words import pluralize
+from sloth.model.text_formatting import pluralize
+from sloth.model.timeout_factor import stretched
 from sloth.operations.micro.deploy_settings import read_deploy_settings
 from sloth.operations.micro.deployment import (
-    broker_stage,
+    broker_choice,
     database,
     gateway,
     history,
     ingress,
-    neighbours,
     plan,
-    refusals,
+    route_checks,
+    sharing_checks,
     subscriptions,
 )
-from sloth.operations.micro.deployment.broker import event_mover_name, plain_nats_name
-from sloth.operations.micro.deployment.exposure import choose_service_type
-from sloth.operations.micro.deployment.key import ensure_login_key, trust_own_key
+from sloth.operations.micro.deployment.broker_objects import event_mover_name, plain_nats_name
+from sloth.operations.micro.deployment.gateway_exposure import choose_service_type
 from sloth.operations.micro.deployment.migration import Migration, create_migration_job
-from sloth.operations.micro.deployment.policies import refuse_unprotected_trust
-from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
+from sloth.operations.micro.deployment.network_policies import refuse_unprotected_trust
+from sloth.operations.micro.deployment.path_prefixes import check_prefixed_apps
 from sloth.operations.micro.deployment.readiness import wait_for_gateway_response, wait_until_pods_gone
 from sloth.operations.micro.deployment.release import Release, choose_namespace
 from sloth.operations.micro.deployment.rollout import Rollout
 from sloth.operations.micro.deployment.routes import list_deployed_routes
-from sloth.operations.micro.deployment.services import create_environment, create_services
-from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target
+from sloth.operations.micro.deployment.service_objects import create_environment, create_services
+from sloth.operations.micro.deployment.signing_keys import ensure_login_key, trust_own_key
+from sloth.operations.micro.deployment.target_cluster import Target, TargetOptions, open_target
 from sloth.operations.micro.deployment.workload import Home
 from sloth.operations.micro.images.delivery import (
     Delivery,
@@ -60,14 +60,14 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
     user, name, namespace = release.options.user, release.project.name, release.namespace
     with open_target(release.options, release.request.where) as target:
         delivery, installed = _choose_delivery(release, target), gateway.find_gateway(target)
-        shared = neighbours.select_shared_gateway(release, installed)
+        shared = sharing_checks.select_shared_gateway(release, installed)
         release = ingress.resolve_ingress_settings(release, target, installed)
         _check_other_deployments(release, target, shared)
-        broker = broker_stage.choose_broker(release, target)
+        broker = broker_choice.choose_broker(release, target)
         images = release.build(target.architecture, gateway=release.settings.gateway and not shared, own=target.own)
         home = replace(release.create_home(images, delivery.registry), broker=broker)
-        broker_stage.warn_without_fsync(release, broker, images)
-        refusals.check_others_rate_limits(release, target, None if shared else installed)
+        broker_choice.warn_without_fsync(release, broker, images)
+        route_checks.check_others_rate_limits(release, target, None if shared else installed)
         objects, serving = _create_objects(release, target, home, shared)
         job = create_migration_job(release, home) if release.project.migrate else None
         require_secrets(target, namespace, [*objects, job] if job else objects)
@@ -98,15 +98,15 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
         migration.apply(seconds, user.notify)
         if missing or job or home.database:
             proposal = _recompute_plan(release, target, home, objects, changes)
-        reported = refusals.list_refusal_events(release, target)
-        gateway_last = plan.changes_gateway_settings(proposal) and refusals.can_serve_new_routes(
+        reported = route_checks.list_refusal_events(release, target)
+        gateway_last = plan.changes_gateway_settings(proposal) and route_checks.can_serve_new_routes(
             release, target, installed, objects
         )
         _roll_out(release, target, home, proposal, wait, gateway_last=gateway_last)
         if home.is_moving and wait:
             data |= {"changes": [*changes, *_finish_jetstream_move(release, target, home, shared, wait)], "broker": "jetstream"}
         if shared:
-            refusals.check_refusal_events(release, target, reported, changes)
+            route_checks.check_refusal_events(release, target, reported, changes)
         _clean_up_after_deploy(target, name, delivery, changes)
         outcome = _build_deploy_outcome(release, target, data)
         if wait:
@@ -131,17 +131,17 @@ def _await_address(release: Release, target: Target, objects: Sequence[Object], 
 def _check_other_deployments(release: Release, target: Target, shared: gateway.InstalledGateway | None) -> None:
     """Check for conflicts with other deployments on the cluster, and refuse or warn. Raises SlothError."""
     check_prefixed_apps(release, target)
-    neighbours.warn_of_gateway_omissions(release, shared)
-    neighbours.refuse_inherited_broker(release, target)
-    neighbours.refuse_inherited_database(release, target)
-    neighbours.refuse_inherited_secrets(release, target)
+    sharing_checks.warn_of_gateway_omissions(release, shared)
+    sharing_checks.refuse_inherited_broker(release, target)
+    sharing_checks.refuse_inherited_database(release, target)
+    sharing_checks.refuse_inherited_secrets(release, target)
 
 
 def _check_unhandled_events(
     release: Release, target: Target, objects: Sequence[Object], changes: Sequence[dict[str, Any]], *, is_allowed: bool
 ) -> None:
     """Refuse or announce each way in which a deploy leaves events unhandled. Raises SlothError."""
-    broker_stage.refuse_lost_events(release, changes, is_allowed=is_allowed)
+    broker_choice.refuse_lost_events(release, changes, is_allowed=is_allowed)
     subscriptions.check_subscriptions(release, target, is_allowed=is_allowed)
     subscriptions.warn_of_broker_change(release, target, objects)
 
@@ -161,7 +161,7 @@ def _format_plan(release: Release, target: Target, home: Home, changes: Sequence
 def _list_deletions_to_confirm(home: Home, changes: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return the deletions that need the user's consent."""
     deleted = [each for each in changes if each["action"] == "delete"]
-    return [each for each in deleted if not broker_stage.is_move_cleanup(each, home.project, home.broker)]
+    return [each for each in deleted if not broker_choice.is_move_cleanup(each, home.project, home.broker)]
 
 
 def _roll_out(
@@ -177,11 +177,11 @@ def _roll_out(
     try:
         rollout.run(gateway_last=gateway_last, is_final=is_final)
         if home.is_moving and wait:
-            broker_stage.wait_for_jetstream_move(release, target, stretched(wait))
+            broker_choice.wait_for_jetstream_move(release, target, stretched(wait))
             is_unfinished = False
     finally:
         if is_unfinished:
-            broker_stage.warn_of_unfinished_move(release)
+            broker_choice.warn_of_unfinished_move(release)
 
 
 def _finish_jetstream_move(
@@ -227,7 +227,7 @@ def _create_objects(
 def _check_gateway(release: Release, target: Target, serving: gateway.InstalledGateway | None, objects: Sequence[Object]) -> None:
     """Check that the gateway will serve the routes, and that only the gateway can connect to the services. Raises SlothError."""
     if serving and serving.settings:
-        refusals.check_planned_routes(release, target, serving, objects)
+        route_checks.check_planned_routes(release, target, serving, objects)
     if not release.settings.network_policy:
         return
     if serving and not (serving.namespace or release.settings.gateway_namespace):

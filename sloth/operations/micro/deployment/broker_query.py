@@ -9,8 +9,8 @@ from sloth.kube.wire import Object
 from sloth.micro import kept_events
 from sloth.micro.kept_events import Answer, Request
 from sloth.micro.routes import PROJECT_LABEL
-from sloth.model.words import make_printable
-from sloth.operations.micro.deployment.target import Target
+from sloth.model.text_formatting import make_printable
+from sloth.operations.micro.deployment.target_cluster import Target
 
 _CONTAINER = "service"
 

@@ -9,21 +9,21 @@ from typing import Any
 
 import msgspec
 
-from sloth.files.yaml_text import yaml_text
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube.wire import Object
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.operations.micro.deployment import gateway
-from sloth.operations.micro.deployment.broker import format_plain_nats_url, plain_nats_name
+from sloth.operations.micro.deployment.broker_objects import format_plain_nats_url, plain_nats_name
 from sloth.operations.micro.deployment.database import add_database_wait, create_database
-from sloth.operations.micro.deployment.exposure import CHOICES, find_configured_service_type
+from sloth.operations.micro.deployment.gateway_exposure import CHOICES, find_configured_service_type
 from sloth.operations.micro.deployment.ingress import create_ingress
 from sloth.operations.micro.deployment.migration import create_migration_job
-from sloth.operations.micro.deployment.policies import allows_only_gateway
-from sloth.operations.micro.deployment.prefixes import render_prefix_guard
+from sloth.operations.micro.deployment.network_policies import allows_only_gateway
+from sloth.operations.micro.deployment.path_prefixes import render_prefix_guard
 from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.services import create_environment, create_services
+from sloth.operations.micro.deployment.service_objects import create_environment, create_services
 from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.code import EXPORT_HEADER
+from sloth.operations.micro.images.project_files import EXPORT_HEADER
 
 _AUTH = {"issuer": "issuer", "audience": "audience", "jwks": "jwks", "roles_claim": "rolesClaim"}  # setting -> value
 _ONE_LINE = 1 << 30

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
+from sloth.addon_manager.data_loss_guard import refuse_other_major
+from sloth.addon_manager.render import DATABASE
+from sloth.addon_manager.source import with_changes
 from sloth.applications import postgres
 from sloth.applications.application import DATABASE_URL
-from sloth.catalogue.guard import refuse_other_major
-from sloth.catalogue.render import DATABASE
-from sloth.catalogue.source import with_changes
 from sloth.errors import ConfigError, KubernetesError, SlothError
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
@@ -18,12 +18,12 @@ from sloth.kube.wire import Object
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.model.event import Activity
 from sloth.operations.micro.deploy_settings import TABLE
-from sloth.operations.micro.deployment.broker import CLAIM, NO_PRUNE_ANNOTATIONS
-from sloth.operations.micro.deployment.broker_stage import find_missing_storage_class
+from sloth.operations.micro.deployment.broker_choice import find_missing_storage_class
+from sloth.operations.micro.deployment.broker_objects import CLAIM, NO_PRUNE_ANNOTATIONS
 from sloth.operations.micro.deployment.history import to_restorable_manifest
 from sloth.operations.micro.deployment.readiness import wait_ready
 from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.target import Target
+from sloth.operations.micro.deployment.target_cluster import Target
 from sloth.operations.micro.deployment.workload import Home
 
 _AWAIT_PORT = """\

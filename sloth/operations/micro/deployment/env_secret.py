@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from sloth.catalogue.render import list_config_references
+from sloth.addon_manager.render import list_config_references
 from sloth.errors import KubernetesError
 from sloth.files.env_file import read_secret_file
 from sloth.kube.wire import Object
@@ -19,7 +19,7 @@ from sloth.model.options import Options, Outcome
 from sloth.model.waiver import Waiver
 from sloth.operations.micro.deployment.actions import prepare_namespace
 from sloth.operations.micro.deployment.release import choose_namespace
-from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target, unless_forbidden
+from sloth.operations.micro.deployment.target_cluster import Target, TargetOptions, open_target, unless_forbidden
 from sloth.operations.micro.project import load_project
 from sloth.runtime.waivers import ask_waiver
 

@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 
 from sloth.errors import ConfigError, UsageError
-from sloth.files.durable import explain_write_errors
-from sloth.files.yaml_text import yaml_text
+from sloth.files.atomic_write import explain_write_errors
+from sloth.files.yaml_writer import yaml_text
 from sloth.kube.wire import Object
 from sloth.micro.gateway import export
 from sloth.micro.gateway.settings import Jwt
@@ -19,23 +19,23 @@ from sloth.micro.gateway.tokens import create_key, project_issuer
 from sloth.model.architecture import AMD64
 from sloth.model.options import Outcome
 from sloth.operations.micro.deploy_settings import TABLE
-from sloth.operations.micro.deployment.broker_stage import choose_exported_broker, warn_without_fsync
+from sloth.operations.micro.deployment.broker_choice import choose_exported_broker, warn_without_fsync
 from sloth.operations.micro.deployment.chart import create_chart
 from sloth.operations.micro.deployment.database import add_database_wait, create_database
-from sloth.operations.micro.deployment.exposure import find_configured_service_type, require_service_type
 from sloth.operations.micro.deployment.gateway import create_gateway
+from sloth.operations.micro.deployment.gateway_exposure import find_configured_service_type, require_service_type
 from sloth.operations.micro.deployment.ingress import create_ingress
-from sloth.operations.micro.deployment.key import KEY_FIELD, load_or_create_login_key, login_key_secret_name
 from sloth.operations.micro.deployment.migration import compute_checksum, create_migration_job
-from sloth.operations.micro.deployment.neighbours import warn_of_unknown_gateway
-from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
-from sloth.operations.micro.deployment.refusals import check_with_own_gateway
+from sloth.operations.micro.deployment.path_prefixes import check_prefixed_apps
 from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.services import create_environment, create_services
+from sloth.operations.micro.deployment.route_checks import check_with_own_gateway
+from sloth.operations.micro.deployment.service_objects import create_environment, create_services
+from sloth.operations.micro.deployment.sharing_checks import warn_of_unknown_gateway
+from sloth.operations.micro.deployment.signing_keys import KEY_FIELD, load_or_create_login_key, login_key_secret_name
 from sloth.operations.micro.deployment.subscriptions import warn_of_exported_changes
 from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.code import EXPORT_HEADER
 from sloth.operations.micro.images.delivery import LOCAL_REGISTRY, RegistryDelivery
+from sloth.operations.micro.images.project_files import EXPORT_HEADER
 
 
 def render_manifests(release: Release) -> Outcome:

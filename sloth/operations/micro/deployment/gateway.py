@@ -12,10 +12,10 @@ import msgspec
 
 from sloth.kube.wire import Object
 from sloth.micro.gateway import pod
+from sloth.micro.gateway.service_discovery import is_claiming_routes
 from sloth.micro.gateway.settings import GatewaySettings, read_settings
-from sloth.micro.gateway.sources import is_claiming_routes
 from sloth.micro.routes import GATEWAY_PODS, PROJECT_LABEL
-from sloth.operations.micro.deployment.target import Target, unless_forbidden
+from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import GATEWAY, NAME_LABEL, Home, create_probes
 
 NAME = GATEWAY

@@ -18,7 +18,7 @@ from sloth.kube.wire import Object
 from sloth.kube.workloads.revisions import REVISION_ANNOTATION
 from sloth.micro.gateway.versions import has_per_pod_routes
 from sloth.operations.micro.deployment.plan import manifest_set_name
-from sloth.operations.micro.deployment.target import Target, unless_forbidden
+from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
 
 _GZIP, _MAX_BYTES = 16 + zlib.MAX_WBITS, 32 * 2**20
 _LABEL, _KEY = "micro.sloth.dev/history-of", "history.json.gz"

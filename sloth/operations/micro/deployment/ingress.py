@@ -10,18 +10,18 @@ from typing import Any
 
 from msgspec import structs
 
-from sloth.applications import domain
-from sloth.applications.domain import ACME, ACME_DNS, CERT_MANAGER, PRIVATE, TRAEFIK
-from sloth.applications.issuance import restart_issuance, triggers_issuance
-from sloth.catalogue.folder import load_addon
+from sloth.addon_manager.definition import load_addon
+from sloth.applications import ingress as domain
+from sloth.applications.certificate_issuance import restart_issuance, triggers_issuance
+from sloth.applications.ingress import ACME, ACME_DNS, CERT_MANAGER, PRIVATE, TRAEFIK
 from sloth.errors import ConfigError, UsageError
 from sloth.kube.wire import Object
 from sloth.model.event import Activity
 from sloth.operations.micro.deploy_settings import TABLE, DeploySettings
 from sloth.operations.micro.deployment.gateway import InstalledGateway, list_other_projects_services
-from sloth.operations.micro.deployment.policies import create_gateway_policy
+from sloth.operations.micro.deployment.network_policies import create_gateway_policy
 from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.target import Target, unless_forbidden
+from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import GATEWAY, Home
 
 _HELM_NAMESPACE = "meta.helm.sh/release-namespace"

@@ -18,10 +18,10 @@ from sloth.errors import KubernetesError
 from sloth.kube.wire import Object
 from sloth.micro.await_job import read_job_outcome
 from sloth.micro.routes import PROJECT_LABEL
-from sloth.operations.micro.deployment.jobs import create_command_pod
+from sloth.operations.micro.deployment.cron_jobs import create_command_pod
 from sloth.operations.micro.deployment.readiness import read_log
 from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.target import Target, unless_forbidden
+from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import Home
 
 _CHECKSUM = "micro.sloth.dev/migration"

@@ -14,8 +14,8 @@ from sloth.kube.applying.proposal import Proposal
 from sloth.kube.wire import Object
 from sloth.micro.gateway.versions import has_per_pod_routes, read_declaration
 from sloth.micro.routes import EARLIER_ANNOTATION
-from sloth.operations.micro.deployment.ownership import preserve_autoscaled_replicas
-from sloth.operations.micro.deployment.target import Target, unless_forbidden
+from sloth.operations.micro.deployment.field_ownership import preserve_autoscaled_replicas
+from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import GATEWAY
 
 _SIGNS = {"create": "+", "change": "~", "recreate": "~", "delete": "-"}

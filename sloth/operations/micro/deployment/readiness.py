@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 from sloth.applications import rollout
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.micro.gateway.claims import HEALTH_PATH
+from sloth.micro.gateway.route_claims import HEALTH_PATH
 from sloth.micro.routes import PROJECT_LABEL
-from sloth.model.limits import stretched
-from sloth.operations.micro.running.children import format_log_line
+from sloth.model.timeout_factor import stretched
+from sloth.operations.micro.running.child_process import format_log_line
 
 _GONE_SECONDS, _ANSWER_SECONDS = 60, 30
 

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import msgspec
 
-from sloth.applications.app import MAX_NAME
-from sloth.artifacts.image import Image
+from sloth.applications.render import MAX_NAME
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.layered_image import Image
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.store import Store
 from sloth.errors import ConfigError, UsageError
 from sloth.files.paths import cache_dir
 from sloth.micro.gateway.pod import with_mounted_secrets
@@ -20,13 +20,13 @@ from sloth.micro.gateway.settings import GatewaySettings, read_settings
 from sloth.micro.routes import check_prefix
 from sloth.model.options import Options
 from sloth.operations.micro.deploy_settings import LABEL_PATTERN, DeploySettings, read_deploy_settings
-from sloth.operations.micro.deployment.target import TargetOptions, complete_command
+from sloth.operations.micro.deployment.target_cluster import TargetOptions, complete_command
 from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.bases import LOCK, BaseImages, Origin
+from sloth.operations.micro.env_variables import list_deployed_variables, read_env_file
+from sloth.operations.micro.images.base_images import LOCK, BaseImages, Origin
 from sloth.operations.micro.images.build import WantedImages, build_images
 from sloth.operations.micro.images.delivery import LOCAL_REGISTRY
 from sloth.operations.micro.project import FILE, Described, Project, describe_project, load_project
-from sloth.operations.micro.variables import list_deployed_variables, read_env_file
 from sloth.runtime.spec import load_selected_spec
 
 

@@ -6,19 +6,19 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.applications.going_back import read_database_name
+from sloth.applications.rollback import read_database_name
 from sloth.errors import UsageError
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.wire import Object
 from sloth.model.options import Options, Outcome
-from sloth.model.words import pluralize
-from sloth.operations.micro.deployment import gateway, plan, refusals, subscriptions
+from sloth.model.text_formatting import pluralize
+from sloth.operations.micro.deployment import gateway, plan, route_checks, subscriptions
 from sloth.operations.micro.deployment.actions import require_secrets, show_and_confirm_plan
+from sloth.operations.micro.deployment.field_ownership import strip_controller_fields
 from sloth.operations.micro.deployment.history import read_history, select_versioned_objects
-from sloth.operations.micro.deployment.ownership import strip_controller_fields
 from sloth.operations.micro.deployment.release import choose_namespace
 from sloth.operations.micro.deployment.rollout import Rollout
-from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target
+from sloth.operations.micro.deployment.target_cluster import Target, TargetOptions, open_target
 from sloth.operations.micro.project import load_project
 from sloth.operations.micro.route_list import format_refusal
 
@@ -73,9 +73,9 @@ def _list_refused_routes(target: Target, project: str, namespace: str, objects: 
     installed = gateway.find_gateway(target)
     if not (installed and installed.settings):
         return []
-    table = refusals.review_planned_routes(target, project, namespace, installed, objects)
+    table = route_checks.review_planned_routes(target, project, namespace, installed, objects)
     return list(
-        map(format_refusal, refusals.list_refused_routes(table, {f"{namespace}/{it['metadata']['name']}" for it in objects}))
+        map(format_refusal, route_checks.list_refused_routes(table, {f"{namespace}/{it['metadata']['name']}" for it in objects}))
     )
 
 

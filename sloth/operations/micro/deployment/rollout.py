@@ -10,9 +10,10 @@ from sloth.errors import KubernetesError, SlothError
 from sloth.kube.applying.plan import Change, build_inventory_entry
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.wire import Object
-from sloth.model.limits import stretched
+from sloth.model.timeout_factor import stretched
 from sloth.operations.micro.deployment import plan
-from sloth.operations.micro.deployment.broker import event_mover_name, jetstream_name
+from sloth.operations.micro.deployment.broker_objects import event_mover_name, jetstream_name
+from sloth.operations.micro.deployment.field_ownership import preserve_autoscaled_replicas, strip_controller_fields
 from sloth.operations.micro.deployment.history import (
     History,
     read_history,
@@ -20,10 +21,9 @@ from sloth.operations.micro.deployment.history import (
     to_restorable_manifest,
     write_history,
 )
-from sloth.operations.micro.deployment.ownership import preserve_autoscaled_replicas, strip_controller_fields
 from sloth.operations.micro.deployment.readiness import wait_ready
 from sloth.operations.micro.deployment.stages import split_into_stages
-from sloth.operations.micro.deployment.target import Target
+from sloth.operations.micro.deployment.target_cluster import Target
 from sloth.operations.micro.deployment.workload import GATEWAY
 
 _GATEWAY_KINDS = ("ConfigMap", "Deployment", "Service", "NetworkPolicy")  # which follow its settings

@@ -12,14 +12,14 @@ from sloth.errors import SlothError, UsageError
 from sloth.kube.kstatus import index_conditions
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object, Request
-from sloth.micro.gateway.claims import Table
+from sloth.micro.gateway.route_claims import Table
+from sloth.micro.gateway.service_discovery import build_route_table, document_path, is_claiming_routes
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.gateway.sources import build_route_table, document_path, is_claiming_routes
 from sloth.micro.gateway.versions import Declaration, group_pods_by_version, has_per_pod_routes
 from sloth.micro.routes import PROJECT_LABEL, ROUTES_ANNOTATION
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.deployment.gateway import InstalledGateway, find_gateway
-from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target, unless_forbidden
+from sloth.operations.micro.deployment.target_cluster import Target, TargetOptions, open_target, unless_forbidden
 from sloth.operations.micro.route_list import RouteList
 
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from sloth.kube.applying.plan import Change
 from sloth.kube.wire import Object
-from sloth.micro.gateway.paths import PathIndex
-from sloth.micro.gateway.sources import read_claimant
+from sloth.micro.gateway.path_templates import PathIndex
+from sloth.micro.gateway.service_discovery import read_claimant
 from sloth.micro.gateway.versions import has_per_pod_routes
 from sloth.micro.routes import GATEWAY_PODS, Route
 from sloth.operations.micro.deployment.workload import GATEWAY

@@ -8,18 +8,18 @@ from collections.abc import Iterable, Sequence
 from sloth.errors import SlothError, UsageError
 from sloth.kube.wire import Object
 from sloth.micro.brokers.base import HANDLERS_VARIABLE, SOLE_OWNER, parse_handlers
-from sloth.micro.brokers.stranded import Version
+from sloth.micro.brokers.stranded_subscriptions import Version
 from sloth.micro.brokers.streams import build_consumer_name
 from sloth.micro.kept_events import Answer, Request
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
+from sloth.model.text_formatting import make_printable, pluralize
 from sloth.model.waiver import Waiver
-from sloth.model.words import make_printable, pluralize
-from sloth.operations.micro.deployment.broker import format_broker_url, jetstream_name
+from sloth.operations.micro.deployment.broker_objects import format_broker_url, jetstream_name
 from sloth.operations.micro.deployment.broker_query import query_broker_via_pod
 from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.target import Target
+from sloth.operations.micro.deployment.target_cluster import Target
 from sloth.operations.micro.deployment.workload import OwnBroker
 from sloth.runtime.waivers import ask_waiver
 

@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from sloth.applications.app import render_database_env_var
+from sloth.addon_manager.autoscaler import allow_eviction
 from sloth.applications.application import DATABASE_URL
-from sloth.catalogue.autoscaler import allow_eviction
+from sloth.applications.render import render_database_env_var
 from sloth.kube.wire import Object
 from sloth.micro.gateway.settings import Jwt
 from sloth.micro.routes import PROJECT_LABEL

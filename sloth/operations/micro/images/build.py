@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sloth.artifacts.image import Image, write_layer
+from sloth.artifacts.layered_image import Image, write_layer
 from sloth.errors import MachinesError
 from sloth.model.event import Activity
 from sloth.operations.micro.dependencies.interpreter import (
@@ -15,9 +15,8 @@ from sloth.operations.micro.dependencies.interpreter import (
     suggest_pin_command,
 )
 from sloth.operations.micro.dependencies.uv import find_lock
-from sloth.operations.micro.images.bases import BaseImages, read_python_version
-from sloth.operations.micro.images.code import select_project_files
-from sloth.operations.micro.images.wheels import (
+from sloth.operations.micro.images.base_images import BaseImages, read_python_version
+from sloth.operations.micro.images.library_layers import (
     PROJECT_SITE,
     SLOTH_SITE,
     Platform,
@@ -25,6 +24,7 @@ from sloth.operations.micro.images.wheels import (
     build_library_layer,
     build_pinned_layer,
 )
+from sloth.operations.micro.images.project_files import select_project_files
 from sloth.operations.micro.project import Project
 
 USER = 65532

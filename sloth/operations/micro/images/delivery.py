@@ -11,20 +11,20 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Protocol
 
-from sloth.artifacts.image import Image
+from sloth.artifacts.layered_image import Image
 from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.registry_push import FAILURES, REGISTRY, Pusher, choose_http_settings
 from sloth.errors import MachinesError, UsageError, raise_all
 from sloth.kube.wire import Object
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.event import Activity
-from sloth.model.limits import stretched
 from sloth.model.options import Options
-from sloth.phases.looks import connect_phases
+from sloth.model.timeout_factor import stretched
+from sloth.phases.discovery import connect_phases
 from sloth.runtime.context import run_context
+from sloth.runtime.image_archives import KeptImages
 from sloth.runtime.images.archive import Archive
 from sloth.runtime.images.phases import List, Load, Remove
-from sloth.runtime.kept_images import KeptImages
 from sloth.runtime.spec import data_root, load_selected_spec
 
 LOCAL_REGISTRY = "localhost/sloth"  # where loaded images seem to come from. Their pods never pull.

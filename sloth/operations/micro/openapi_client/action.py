@@ -10,12 +10,12 @@ from urllib.parse import urlsplit
 from sloth.errors import UsageError
 from sloth.files.go_yaml import decode_yaml_bytes, parse_documents
 from sloth.model.options import Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
 from sloth.net.requests import Rules, read_url
-from sloth.operations.micro.openapi_client.module import Module, render_client_module
+from sloth.operations.micro.env_variables import read_local_variables
+from sloth.operations.micro.openapi_client.client_source import Module, render_client_module
 from sloth.operations.micro.project import describe_project, load_project
 from sloth.operations.micro.scaffold.files import create_files, find_module_file, normalize_name
-from sloth.operations.micro.variables import read_local_variables
 
 _LIMIT = 20_000_000  # bytes
 _HINT = "sloth micro generate client billing --from http://127.0.0.1:8000/openapi.json"

@@ -8,7 +8,12 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 from urllib.parse import unquote
 
-from sloth.operations.micro.openapi_client.names import claim_class_name, claim_member_name, render_docstring, render_literal
+from sloth.operations.micro.openapi_client.identifiers import (
+    claim_class_name,
+    claim_member_name,
+    render_docstring,
+    render_literal,
+)
 
 Object = dict[str, Any]
 Union = dict[str, str]  # JSON's kind -> the Python type for it. msgspec takes one type of each kind in a union.

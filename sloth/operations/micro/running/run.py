@@ -18,21 +18,21 @@ import watchfiles
 from msgspec.structs import replace
 
 from sloth.errors import ConfigError, MachinesError, SlothError, UsageError
-from sloth.micro.gateway.claims import DOCS_PATH, METRICS_PATH, Claimant, decide_claims
+from sloth.micro.gateway.config_publisher import Publisher, open_publisher, replace_file
 from sloth.micro.gateway.envoy.common import GatewayLayout
 from sloth.micro.gateway.pod import envoy_arguments
-from sloth.micro.gateway.publisher import Publisher, open_publisher, replace_file
+from sloth.micro.gateway.route_claims import DOCS_PATH, METRICS_PATH, Claimant, decide_claims
 from sloth.micro.gateway.settings import GatewaySettings, Jwt, Tls, read_settings
 from sloth.micro.routes import OWNS_VARIABLE, PEERS_VARIABLE
-from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
-from sloth.model.words import make_printable
+from sloth.model.text_formatting import make_printable
+from sloth.model.timeout_factor import stretched
 from sloth.operations.micro.dev_tokens import dev_issuer, dev_key_file
+from sloth.operations.micro.env_variables import ENV_FILE, read_env_file, read_local_variables
 from sloth.operations.micro.project import FILE, Project, describe_project, load_project
 from sloth.operations.micro.route_list import RouteList, explain_omissions
-from sloth.operations.micro.running.children import ChildProcess
+from sloth.operations.micro.running.child_process import ChildProcess
 from sloth.operations.micro.running.envoy import find_envoy
-from sloth.operations.micro.variables import ENV_FILE, read_env_file, read_local_variables
 
 _HOST = "127.0.0.1"
 _START_SECONDS, _STOP_SECONDS = 60, 5

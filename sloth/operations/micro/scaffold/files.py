@@ -13,7 +13,7 @@ from importlib.resources import files
 from pathlib import Path
 
 from sloth.errors import UsageError
-from sloth.files.durable import replace_file
+from sloth.files.atomic_write import replace_file
 from sloth.micro.service import to_service_name
 from sloth.operations.micro.project import Project
 

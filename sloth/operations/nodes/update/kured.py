@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.errors import KubernetesError, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRequest
-from sloth.phases.server import require_working_server
+from sloth.phases.find_server import require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -15,24 +15,31 @@ from sloth.errors import ConnectError, KubernetesError, StepError
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.node import Node
+from sloth.model.os_updates import UpdateProgress, Updates
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.step import Step, Wait, script_from_steps
-from sloth.model.updates import UpdateProgress, Updates
-from sloth.model.words import format_short_list
+from sloth.model.text_formatting import format_short_list
 from sloth.node_setup.kubectl.api import KUBELET_PORT
-from sloth.node_setup.updates import download_updates, install_updates
+from sloth.node_setup.os_updates import download_updates, install_updates
 from sloth.operations.nodes.update.kured import set_kured_lock
-from sloth.operations.nodes.update.phase_look import MAX_PARALLEL_DOWNLOADS, with_started_node
+from sloth.operations.nodes.update.phase_inspect import MAX_PARALLEL_DOWNLOADS, with_started_node
 from sloth.operations.nodes.update.plan import UpdatePlan
 from sloth.operations.nodes.update.request import Request
-from sloth.phases.quorum import guard_restart, guard_temporary_stop
-from sloth.phases.reboot import OWN_REBOOT_DELAY, LoginFor, build_health_wait_steps, log_in_again, schedule_reboot, wait_for_boot
-from sloth.phases.rolling.batches import RolloutSettings
-from sloth.phases.rolling.gate import wait_for_healthy_workloads
-from sloth.phases.rolling.halt import Halt
-from sloth.phases.rolling.spread_dns import SpreadDns
-from sloth.phases.rolling.turn import RollingBatch
-from sloth.phases.server import get_kubectl_command, require_working_server
+from sloth.phases.find_server import get_kubectl_command, require_working_server
+from sloth.phases.kubernetes.quorum import guard_restart, guard_temporary_stop
+from sloth.phases.nodes.reboot import (
+    OWN_REBOOT_DELAY,
+    LoginFor,
+    build_health_wait_steps,
+    log_in_again,
+    schedule_reboot,
+    wait_for_boot,
+)
+from sloth.phases.nodes.rolling.batch import RollingBatch
+from sloth.phases.nodes.rolling.batches import RolloutSettings
+from sloth.phases.nodes.rolling.halt import Halt
+from sloth.phases.nodes.rolling.health_gate import wait_for_healthy_workloads
+from sloth.phases.nodes.rolling.spread_dns import SpreadDns
 
 Failures = dict[str, Exception]
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.model.updates import Updates
-from sloth.model.words import pluralize
+from sloth.model.os_updates import Updates
+from sloth.model.text_formatting import pluralize
 from sloth.operations.nodes.update.plan import UpdatePlan
-from sloth.phases.rolling.finding import finding_to_json, get_severity_label
+from sloth.phases.nodes.rolling.finding import finding_to_json, get_severity_label
 
 
 def plan_as_data(plan: UpdatePlan) -> dict[str, Any]:

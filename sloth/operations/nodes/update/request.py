@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.operations.nodes.action_exec import require_pools
-from sloth.phases.server import require_known_names
+from sloth.phases.find_server import require_known_names
 
 RESUME = "sloth nodes update --resume"
 

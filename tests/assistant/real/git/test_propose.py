@@ -8,8 +8,8 @@ import pytest
 
 from sloth.fleet.plans.propose import propose
 from sloth.fleet.scope import open_owner_scope
-from sloth.model.bill import Bill, BillItem
 from sloth.model.change import ApplyManifests, DeleteObject, Mend, PatchObject
+from sloth.model.cost_estimate import Bill, BillItem
 from tests.assistant.forges import TOKEN, serve_gitea
 from tests.assistant.repository import git, read_all, write_files, write_spec
 
@@ -64,7 +64,7 @@ def test_edits_become_one_pull_request_that_later_runs_update(running, forge, sl
     monkeypatch.setattr(subprocess, "run", lambda words, **more: commands.append(words) or run(words, **more))
 
     bill = Bill(after=[BillItem(name="work-2", provider="hcloud", price=7.5, currency="EUR")])
-    monkeypatch.setattr("sloth.cluster.rehearsal.build_bill", lambda *_: bill)  # toy machines are free
+    monkeypatch.setattr("sloth.cluster.dry_run.build_bill", lambda *_: bill)  # toy machines are free
     shown = sloth("propose").stdout
     assert "create machine (work-2)" in shown and str(bill) in shown
     assert (running.list_branches(), forge.pulls) == (["main"], [])

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.record import with_backup_location, with_keys
-from sloth.cli import git as git_command
+from sloth.backup.state_entries import with_backup_location, with_keys
+from sloth.cli import gitops as git_command
 from sloth.fleet.plans.store import PlanStore
 from sloth.gitops import timer
 from sloth.model.options import Options

@@ -4,13 +4,13 @@ import json
 import shutil
 from contextlib import contextmanager
 
-from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.entries import dump_index
-from sloth.artifacts.layout import Variant
+from sloth.addon_manager.definition import get_go_sources_directory, load_addon
+from sloth.addon_manager.render import LABEL
+from sloth.artifacts.blob_store import Store
+from sloth.artifacts.build_from_source.go_builder import GoBuilder
+from sloth.artifacts.index_format import dump_index
 from sloth.artifacts.mirror import INDEX, Mirror
-from sloth.artifacts.store import Store
-from sloth.catalogue.folder import get_go_sources_directory, load_addon
-from sloth.catalogue.render import LABEL
+from sloth.artifacts.mirror_layout import Variant
 from sloth.files.paths import cache_dir
 from tests import release_files
 from tests.e2e.cluster import Bed, docker, eventually

@@ -14,7 +14,7 @@ metadata: {name: web, namespace: default}
 spec: {secretName: web, dnsNames: [web.example.com], issuerRef: {name: self}}
 """
 # The version before supports only the Kubernetes before the lab's, so sloth would refuse to install it.
-ANY_KUBERNETES = "from sloth.catalogue.folder import Release\nRelease.supports = lambda self, kubernetes: True\n"
+ANY_KUBERNETES = "from sloth.addon_manager.definition import Release\nRelease.supports = lambda self, kubernetes: True\n"
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.catalogue.folder import load_addon
+from sloth.addon_manager.definition import load_addon
 from tests.e2e import policies
 from tests.e2e.long.addons.images import BIN, Image
 from tests.e2e.long.addons.lab import becomes

@@ -18,8 +18,8 @@ def create_world(trial):
     connect(patch, cluster.connection.server, cluster.folder, cluster.token)
     patch.setattr(threads, "time", clock)  # deletions wait for real controllers
     for limit in ("PATIENCE", "INSISTING"):
-        patch.setattr(f"sloth.catalogue.live.{limit}", 0.0)
-    patch.setattr("sloth.catalogue.live.await_object", lambda *_, **__: None)  # no pod becomes ready
+        patch.setattr(f"sloth.addon_manager.installer.{limit}", 0.0)
+    patch.setattr("sloth.addon_manager.installer.await_object", lambda *_, **__: None)  # no pod becomes ready
 
 
 def specify_folder(trial, item):

@@ -15,10 +15,10 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from sloth.backup import unpack
+from sloth.backup.integrity import read_damage_report
 from sloth.backup.names import build_volume_filename
-from sloth.backup.places import DirectoryLocation
-from sloth.backup.state import read_damage_report
-from sloth.engine.drive import run_script
+from sloth.backup.storage import DirectoryLocation
+from sloth.engine.script_runner import run_script
 from sloth.engine.stop import Stop
 from sloth.model.options import Options
 from sloth.model.secret import Secret

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from sloth.backup.integrity import read_damage_report
 from sloth.backup.names import build_volume_filename
-from sloth.backup.state import read_damage_report
 from sloth.errors import ConnectError, KubernetesError, StepError, UsageError
 from sloth.model.volume import Base
 from tests.tools import missing, system

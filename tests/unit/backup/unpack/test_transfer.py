@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from sloth.backup import unpack
+from sloth.backup.encrypted_stream import DamagedFileError, verify_chunks
 from sloth.backup.scripts import render_template
-from sloth.backup.stored_file import DamagedFileError, verify_chunks
 from sloth.errors import ConnectError, Interrupted, SlothError
 from sloth.model.step import Put
 from sloth.ssh.session import SshTransport
@@ -18,7 +18,7 @@ from tests.unit.backup.material import keys
 from tests.unit.backup.unpack.conftest import ROWS, WAYS
 from tests.unit.ssh.ssh_server import Server
 
-COVERS = ("sloth/backup/stored_file.py",)
+COVERS = ("sloth/backup/encrypted_stream.py",)
 
 
 def flip(data, at):

@@ -83,7 +83,7 @@ def describe_step(step: Step) -> str:
         case Wait():
             lines += [f"until: {step.until}", f"timeout: {step.timeout:g} s", f"diagnose: {step.diagnose}", f"hint: {step.hint}"]
         case Do() if step.title.startswith(("install /", "import ")):
-            lines += ["(a step of sloth.contracts.delivery)"]
+            lines += ["(a step of sloth.contracts.artifact_delivery)"]
         case Do():
             lines += [f"unless: {step.unless}"] if step.unless else []
             lines += [step.run, f"hint: {step.hint}"]

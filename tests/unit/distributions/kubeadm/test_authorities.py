@@ -7,17 +7,17 @@ import subprocess
 
 import pytest
 
-from sloth.certificates.abilities import RotatesAuthorities
-from sloth.certificates.rotation import STAGES, Authority, Rotation
+from sloth.certificates.ca_rotation import STAGES, Authority, Rotation
+from sloth.certificates.distribution_capabilities import RotatesAuthorities
 from sloth.model.secret import Secret
 from sloth.model.step import Put, Wait
-from sloth.operations.certificates.authority import create_ca
+from sloth.operations.certificates.generate_keys import create_ca
 from sloth.testing.contract import check_steps
 
 from .clusters import KUBEADM, cluster
 from .run import run
 
-COVERS = ("sloth/operations/certificates/authority.py",)
+COVERS = ("sloth/operations/certificates/generate_keys.py",)
 
 ROOT = "/etc/kubernetes/pki"
 PAIRS = {

@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.engine.drive import run_script
-from sloth.engine.journal import NullOperationLog
+from sloth.engine.operation_log import NullOperationLog
+from sloth.engine.script_runner import run_script
 from sloth.errors import StepError
 from sloth.model.secret import Secret
 from sloth.model.step import Result

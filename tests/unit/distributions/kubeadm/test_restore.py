@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import OperationResult, with_last_result, with_next_revision
+from sloth.backup.state_entries import OperationResult, with_last_result, with_next_revision
 from sloth.contracts.lifecycle import HasEtcd, Restores
 from sloth.model.encryption import Encryption, advance_rotation, create_initial_encryption, start_key_rotation
 from sloth.model.secret import Secret

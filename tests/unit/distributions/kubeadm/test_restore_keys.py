@@ -9,8 +9,8 @@ from sloth.model.encryption import create_initial_encryption, merge_after_restor
 from sloth.model.facts import Facts
 from sloth.model.secret import Secret
 from sloth.operations.backup import restore_flow
+from sloth.phases.completion_marker import digest_steps
 from sloth.phases.prepare import Prepare
-from sloth.phases.stamp import digest_steps
 
 from .clusters import KUBEADM, cluster
 

@@ -9,11 +9,11 @@ from sloth.model.node import Machine
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.node_setup.settle import Seen
-from sloth.phases.machines import build_node
+from sloth.node_setup.finalize_cluster import Seen
+from sloth.phases.machines.create import build_node
 from tests.unit.phases.orders import lease
 
-COVERS = ("sloth/node_setup/settle.py",)
+COVERS = ("sloth/node_setup/finalize_cluster.py",)
 
 kubelet = import_module("sloth.distributions.kubeadm.kubelet")
 settle = import_module("sloth.distributions.kubeadm.settle").SETTLING

@@ -19,12 +19,12 @@ from sloth.model.encryption import (
 )
 from sloth.model.facts import Facts
 from sloth.model.secret import Secret
-from sloth.phases.unknown_keys import KEYS_FACT
+from sloth.phases.unknown_encryption_keys import KEYS_FACT
 
 from .clusters import KUBEADM
 from .test_encryption import NOW, ROTATING
 
-COVERS = ("sloth/phases/unknown_keys.py",)
+COVERS = ("sloth/phases/unknown_encryption_keys.py",)
 
 kubeadm = import_module("..encryption", type(KUBEADM).__module__)
 OTHER = Secret("ef" * 32, known=False)

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from sloth.model.node import CORDONED_ANNOTATION
-from sloth.node_setup.kubectl.cordon import uncordon_step
+from sloth.node_setup.kubectl.uncordon import uncordon_step
 
 NODE = """case "$*" in
   *annotations*) [ -e ../fails ] && exit 1; cat ../held ;;

@@ -1,6 +1,6 @@
 """Many nodes at once, as an upgrade lets them go: only what sloth itself holds is uncordoned."""
 
-from sloth.node_setup.kubectl.cordon import uncordon_nodes
+from sloth.node_setup.kubectl.uncordon import uncordon_nodes
 from tests.unit.distributions.kubeadm.run import run
 
 LOOK = "check who cordoned work-1, work-2"

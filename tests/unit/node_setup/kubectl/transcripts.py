@@ -4,8 +4,8 @@ from sloth.etcd.members import Member
 from sloth.etcd.steps import query_members, remove_member, snapshot, wait_healthy
 from sloth.model.step import Result
 from sloth.node_setup.kubectl.api import check_node_alive, wait_for_node_ready
-from sloth.node_setup.kubectl.cordon import uncordon_step
-from sloth.phases.reboot import schedule_reboot, wait_for_boot
+from sloth.node_setup.kubectl.uncordon import uncordon_step
+from sloth.phases.nodes.reboot import schedule_reboot, wait_for_boot
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.distributions.kubeadm.run import Transcript, run
 

@@ -10,7 +10,7 @@ from sloth import registry
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Volume, Wanted
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.pulumi.faults import classify_error_text
+from sloth.pulumi.error_translation import classify_error_text
 from tests.clouds import specs, strict
 from tests.clouds.fakes import azure as fakes
 from tests.clouds.graph import asked, graph

@@ -8,7 +8,7 @@ from sloth import registry
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.pulumi.faults import classify_error_text
+from sloth.pulumi.error_translation import classify_error_text
 from tests.clouds import specs
 from tests.clouds.fakes import gcp as fakes
 from tests.clouds.graph import asked, graph

@@ -6,11 +6,11 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.errors import MachinesError
-from sloth.operations.doctor import tools
+from sloth.operations.doctor import tool_checks
 from sloth.operations.doctor.finding import Context
 from tests.unit.providers.local.conftest import Cluster
 
-COVERS = ("sloth/operations/doctor/tools.py", "sloth/operations/doctor/finding.py")
+COVERS = ("sloth/operations/doctor/tool_checks.py", "sloth/operations/doctor/finding.py")
 
 NFT = ["nft_nat", "nft_fib_ipv4", "nft_numgen"]
 UNSUPPORTED = [
@@ -64,7 +64,7 @@ def test_unsupported_engine_stops_up_before_downloads_and_fails_doctor(engine, t
     (tmp_path / "sloth.yaml").write_text(CliRunner().invoke(app, ["init"]).stdout)
     done = CliRunner().invoke(app, ["up"])
     assert done.exit_code == 12 and "local/engine-unsupported" in done.output and name in done.output
-    finding = tools.check_docker_kind(Context(providers=("local",), data_dir=tmp_path))
+    finding = tool_checks.check_docker_kind(Context(providers=("local",), data_dir=tmp_path))
     assert not finding.ok and name in finding.detail
 
 

@@ -6,25 +6,25 @@ from pathlib import Path
 
 import pytest
 
-from sloth.config.formats import FORMATS
 from sloth.config.load import load_recorded_spec
+from sloth.config.schema_formats import FORMATS
 from sloth.contracts.secret_ref import resolve
 from sloth.contracts.ssh_config import Destination, read_config
 from sloth.errors import ConfigError, ManyErrors, flat
 from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options
 from sloth.model.user import User
+from sloth.phases.cluster_links import ReadLinks
 from sloth.phases.leases import Leases
-from sloth.phases.links import ReadLinks
-from sloth.phases.machines import Machines
+from sloth.phases.machines.create import Machines
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import data_root, load_selected_spec, state_of
-from sloth.runtime.spec_place import remember_spec_location
+from sloth.runtime.spec_location import remember_spec_location
 from sloth.ssh.keys import generate_key_pair, strip_key_comment
 from sloth.state.record_json import parse_record
 from tests.unit.mesh.test_links import export
 
-COVERS = ("sloth/config/formats.py",)
+COVERS = ("sloth/config/schema_formats.py",)
 
 pytestmark = pytest.mark.needs("ssh")
 

@@ -1,0 +1,58 @@
+"""Brings images that were built here to the nodes: through a registry, or over SSH."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from sloth.artifacts import oci_archive
+from sloth.artifacts.layered_image import Image
+from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.registry_push import FAILURES, Pusher, choose_http_settings
+from sloth.errors import MachinesError
+from sloth.model.command_needs import INDEPENDENT, Command
+from sloth.model.options import Options
+from sloth.operations.conformance.settings import LOADED, Settings
+from sloth.phases.discovery import connect_phases
+from sloth.runtime.context import run_context
+from sloth.runtime.images.archive import Archive
+from sloth.runtime.images.phases import List, Load, Remove
+from sloth.runtime.spec import load_selected_spec
+
+_CONFORMANCE = Command("conformance", INDEPENDENT)
+
+
+def push_images(images: Mapping[str, Image], settings: Settings) -> None:
+    """Push the images to the registry, with the logins of `docker login`. Raises MachinesError."""
+    host = settings.prefix.partition("/")[0]
+    pusher = Pusher(choose_http_settings(host, plain=settings.registry.startswith("http://")), Registries())
+    try:
+        for name, image in images.items():
+            pusher.push(f"{settings.prefix}/{name}", image.manifest, [*image.layers, image.config])
+    except FAILURES as error:
+        summary = f"cannot push to {settings.prefix}: {error}"
+        raise MachinesError("conformance/push-failed", summary, hint=f"docker login {host}") from None
+
+
+def load_images(images: Mapping[str, Image], options: Options) -> None:
+    """Copy the images to the nodes over SSH. Only the first archive has the shared layers. Raises SlothError."""
+    with TemporaryDirectory() as folder, run_context(options, load_selected_spec(options), _CONFORMANCE, lock=False) as context:
+        archives, shared = [], len(next(iter(images.values())).layers)
+        for number, (name, image) in enumerate(images.items()):
+            path, reference = Path(folder, str(number)), f"{LOADED}/{name}"
+            oci_archive.write_archive(path, reference, config=image.config, layers=image.layers, present=shared if number else 0)
+            archives.append(Archive(path=path, given=reference, names=(reference,)))
+        phase = Load(distribution=context.tools.distribution, archives=archives, is_temporary=True)
+        context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
+
+
+def remove_loaded_images(options: Options) -> None:
+    """Delete the images that sloth has copied to the nodes for the tests. Raises SlothError."""
+    with run_context(options, load_selected_spec(options), _CONFORMANCE, lock=False, quiet=True) as context:
+        distribution, found = context.tools.distribution, dict[str, list[str]]()
+        context.run(
+            [*connect_phases(context.tools), List(distribution=distribution, found=found)], context.cluster(as_recorded=True)
+        )
+        removals = [Remove(distribution=distribution, image=name) for name in found if name.startswith(f"{LOADED}/")]
+        context.run([*connect_phases(context.tools), *removals], context.cluster(as_recorded=True))

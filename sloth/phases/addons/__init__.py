@@ -1,0 +1,1 @@
+"""Phases that check and apply addons."""

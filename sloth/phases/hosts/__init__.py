@@ -1,0 +1,1 @@
+"""Phases that check, prepare and uninstall hosts."""

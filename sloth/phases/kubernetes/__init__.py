@@ -1,0 +1,1 @@
+"""Phases that start and configure Kubernetes."""

@@ -1,0 +1,1 @@
+"""Phases that create and check machines."""

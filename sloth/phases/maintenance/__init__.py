@@ -1,0 +1,1 @@
+"""Phases that set up maintenance."""

@@ -1,0 +1,1 @@
+"""Phases that configure and check the mesh."""

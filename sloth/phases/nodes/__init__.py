@@ -1,0 +1,1 @@
+"""Phases that remove, reboot and upgrade nodes."""

@@ -1,0 +1,1 @@
+"""Phases that guard and migrate volumes."""

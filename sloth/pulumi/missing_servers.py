@@ -1,0 +1,55 @@
+"""Checks whether the servers that are missing from a survey were deleted, and decides which of their nodes' resources stay."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any
+
+from sloth.clouds.pool_matching import Placements
+from sloth.errors import MachinesError
+from sloth.model.cloud import Found
+from sloth.model.cloud_drift import CloudReader
+from sloth.model.record import Record
+from sloth.pulumi.drift import TAGS
+from sloth.pulumi.events import get_logical_name
+from sloth.pulumi.inventory import Inventory
+
+
+def require_servers_deleted(nodes: Collection[str], state: Iterable[Mapping[str, Any]], reader: CloudReader) -> None:
+    """Look up these nodes' servers at the cloud by their IDs in Pulumi's state. Raises MachinesError unless all are gone."""
+    for resource in state:
+        node = get_logical_name(resource["urn"])
+        if node not in nodes:
+            continue
+        try:
+            if not reader.read(resource["type"], [resource["id"]]):
+                continue
+            inputs = resource.get("inputs") or {}
+            evidence = f"it exists, and had the tags {next((inputs[key] for key in TAGS if key in inputs), '')}"
+        except LookupError as error:
+            evidence = f"it may exist: {error}"
+        raise MachinesError(
+            "cloud/not-listed",
+            f"{node}: its server {resource['id']} is not listed among the cluster's",
+            detail=evidence,
+            where=node,
+            hint="restore its tags in the cloud's console, or wait a minute; then run the command again",
+        )
+
+
+def select_unchanged_placements(
+    cloud: str, record: Record, changing: Collection[str], found: Iterable[Found], inventory: Inventory
+) -> Placements:
+    """Return the placements of the nodes outside `changing`, whose resources stay as they are. Raises MachinesError.
+
+    None gets a new server, since this run has no user-data for it. A member's deleted server stays in the engine's state.
+    """
+    others = {name: placement for name, placement in record.placements(cloud).items() if name not in changing}
+    held = {item.node for item in found if item.kind == "server"}
+    lost = {name for name in others.keys() - held if record.node(name).is_staying}
+    if lost:
+        held |= lost.intersection(inventory.list_servers_in_state())
+    if endangered := sorted({disk.node for disk in inventory.disks()} & (lost - held)):
+        summary = f"{cloud} is not changed while volumes are without their machine: {', '.join(endangered)}"
+        raise MachinesError("autoscaler/machine-missing", summary, hint="sloth up")
+    return {name: placement for name, placement in others.items() if name in held}
