@@ -19,7 +19,7 @@ from sloth.model.replicated_volumes import COPY_OF, INSTANCE_OF, MIN_COPIES, SPO
 from sloth.model.text_formatting import format_short_list
 from sloth.model.timeout_factor import stretched
 from sloth.model.volume import Volume, build_unbound_claim, list_pod_claims
-from sloth.phases.volumes.claim_pods import delete_claim, find_bound_claim, ignore_api_statuses, list_pods
+from sloth.phases.claim_pods import delete_claim, find_bound_claim, ignore_api_statuses, list_pods
 
 Say = Callable[[str], None]
 _DATABASES = Resource("postgresql.cnpg.io", "v1", "clusters", "Cluster", namespaced=True)

@@ -6,6 +6,7 @@ Which files count, and which of them gets what is new, is as in kubectl (client-
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 from shlex import quote
 from typing import Any
@@ -48,9 +49,7 @@ def merge_kubeconfig(kubeconfig: str) -> tuple[Path, list[str]]:
         entry = new[section][0]
         home = next((path for path, document in there.items() if find_entry_index(document, section, entry["name"]) >= 0), main)
         if home != main:
-            notes += edit_kubeconfig(
-                home, name, lambda document, section=section, entry=entry: _upsert_entry(document, section, entry)
-            )  # type: ignore[misc]
+            notes += edit_kubeconfig(home, name, partial(_upsert_entry, section=section, entry=entry))
             new[section] = []
     return main, notes + merge_into(main, new)
 

@@ -19,7 +19,7 @@ from sloth.ssh.refused_logins import REFUSAL_BACKOFF
 if TYPE_CHECKING:
     from sloth.ssh.transport import SshConnection
 
-Open = Callable[[Login, ExitStack], "Wire"]  # logs in, and leaves the closing to the stack
+Open = Callable[[Login, ExitStack], "SshConnection"]  # logs in, and leaves the closing to the stack
 
 RELAY_CONNECT_TIMEOUT = 4.0  # seconds for a TCP connection to a relay, and for one from there to the node
 _SSHD_PORT = 22

@@ -14,11 +14,11 @@ CODE = ("sloth/", "providers/", "distributions/", "addons/", "templates/", "tool
 DOWN, PLUGINS, APART = "imports go down only", "plugins use only the API", "operations do not use each other"
 CYCLES, METHODS = "no cycles", "the client is used through its methods"
 PLANTED = [  # file, line, contract that it breaks
-    ("providers/local/docker.py", "from sloth.engine import drive", PLUGINS),
+    ("providers/local/docker.py", "from sloth.engine import runner", PLUGINS),
     ("distributions/kubeadm/text.py", "from sloth.ssh import session", PLUGINS),
     ("sloth/phases/mesh/configure.py", "from sloth.ssh import session", DOWN),
     ("sloth/cluster/up.py", "from sloth.operations.backup import flow", DOWN),
-    ("sloth/files/paths.py", "from sloth.terminal import streams", DOWN),
+    ("sloth/files/paths.py", "from sloth.terminal import console", DOWN),
     ("sloth/model/node.py", "from sloth import registry", DOWN),
     ("sloth/kube/faults.py", "from sloth.kube import wire", CYCLES),
     ("sloth/phases/drain.py", "from sloth.kube._sync import drain", METHODS),

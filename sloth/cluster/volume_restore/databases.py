@@ -28,9 +28,9 @@ from sloth.model.event import Activity
 from sloth.model.internal_requests import mark_as_probes
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.timeout_factor import stretched
+from sloth.phases.claim_pods import restart_pods
 from sloth.phases.discovery import connect_phases
 from sloth.phases.find_server import build_api_request
-from sloth.phases.volumes.claim_pods import restart_pods
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext

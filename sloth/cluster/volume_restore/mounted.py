@@ -22,8 +22,8 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRequest, Say
 from sloth.model.volume import Volume, has_node_path, parse_persistent_volume, stand_in_for
 from sloth.model.volume_status import VolumeView
+from sloth.phases.claim_pods import restart_pods
 from sloth.phases.find_server import build_api_request
-from sloth.phases.volumes.claim_pods import restart_pods
 from sloth.phases.volumes.kept_volumes import put_back
 from sloth.phases.volumes.migration.objects import Objects
 from sloth.phases.volumes.migration.placement import Placement

@@ -17,8 +17,8 @@ from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRequest
 from sloth.model.step import Do, run_step, script_from_steps
+from sloth.phases.claim_pods import POD_TERMINATION_SECONDS
 from sloth.phases.find_server import FindServer, get_kubectl_command, require_working_server
-from sloth.phases.volumes.claim_pods import POD_TERMINATION_SECONDS
 
 _MOUNT_SECONDS = 480  # as in mount_claim.sh
 _FAILED = "failed"

@@ -24,7 +24,7 @@ from sloth.cluster.volume_restore.request import Object, RestoreRequest
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.model.volume import Volume, VolumeCopy, build_unbound_claim
-from sloth.phases.volumes.claim_pods import delete_claim, ignore_api_statuses, refuse_unmanaged_pods
+from sloth.phases.claim_pods import delete_claim, ignore_api_statuses, refuse_unmanaged_pods
 
 _HANDOVER = "sloth.dev/handover"  # annotates a filled volume until it is bound, so that an interrupted run can resume
 _DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"

@@ -40,8 +40,8 @@ from sloth.model.volume import (
     stand_in_for,
 )
 from sloth.model.volume_status import VolumeView
+from sloth.phases.claim_pods import refuse_unmanaged_pods, restart_pods
 from sloth.phases.find_server import build_api_request
-from sloth.phases.volumes.claim_pods import refuse_unmanaged_pods, restart_pods
 from sloth.phases.volumes.exchange import drop_outdated_exchanges, exchange_volume, finish_exchanges
 from sloth.phases.volumes.kept_volumes import put_back, refuse_if_restore_pending
 from sloth.phases.volumes.migration.claim_consumers import list_claim_consumers

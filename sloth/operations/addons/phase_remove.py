@@ -9,8 +9,8 @@ from sloth.addon_manager.removal import RemovalPreview
 from sloth.config.load import load_recorded_spec
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.addon_removal import preview_removal, remove_addon
 from sloth.phases.addons.apply import get_digest_key
+from sloth.phases.addons.removal import preview_removal, remove_addon
 from sloth.phases.caller_network_policies import block_callers, find_policy_edits
 from sloth.phases.dependencies import Tools
 

@@ -34,9 +34,9 @@ from sloth.model.volume_status import VolumeView, suggest_recovery_command
 from sloth.operations.backup.mounted_claims import CheckMountedClaims
 from sloth.operations.backup.moved_pvcs import KeepLiveFolders, has_data_moved, may_have_data
 from sloth.operations.backup.pvc_directory_search import ClaimPaths, list_claim_paths
+from sloth.phases.claim_pods import restart_pods
 from sloth.phases.discovery import connect_phases
 from sloth.phases.find_server import list_api_servers
-from sloth.phases.volumes.claim_pods import restart_pods
 from sloth.phases.volumes.kept_volumes import put_back
 from sloth.phases.volumes.migration.directory_marks import RenewMarks
 from sloth.phases.volumes.views import ViewVolumes

@@ -86,7 +86,7 @@ class Project:
 
     @property
     def environment(self) -> dict[str, str]:
-        """This process's environment, extended so that `python` finds the project's modules and its `.venv` libraries."""
+        """Return the environment, extended so that `python` finds the project's modules and its `.venv` libraries."""
         libraries = self.folder / _LIBRARIES
         folders = [self.folder, self.folder / "src", *([libraries] if self.python == sys.executable else [])]
         paths = [*(str(each) for each in folders if each.is_dir()), os.environ.get("PYTHONPATH", "")]

@@ -10,7 +10,7 @@ from typing import Any
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.model.volume import Volume, build_unbound_claim, parse_persistent_volume
-from sloth.phases.volumes.claim_pods import delete_claim, find_bound_claim, ignore_api_statuses, refuse_unmanaged_pods
+from sloth.phases.claim_pods import delete_claim, find_bound_claim, ignore_api_statuses, refuse_unmanaged_pods
 from sloth.phases.volumes.local_volumes import is_stored_on_nodes
 
 Object = Mapping[str, Any]

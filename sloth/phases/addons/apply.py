@@ -60,7 +60,7 @@ class Addons:
         if dropped and had_api_before_run(
             find_working_server(cluster), cluster
         ):  # otherwise no plan could list what the removal deletes
-            from sloth.phases.addon_removal import remove_dropped_addons  # slow to import
+            from sloth.phases.addons.removal import remove_dropped_addons  # slow to import
 
             cluster = yield from remove_dropped_addons(dropped, get_digest_key(cluster.record), cluster)
         if not self.only:

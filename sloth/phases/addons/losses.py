@@ -88,7 +88,7 @@ class ListAddonLosses:
         held = list_held_deploys(wanted, found, cluster)
         plans = {name: comparison.plan for name, comparison in found.items() if name not in held}
         if dropped:
-            from sloth.phases.addon_removal import plan_removals  # slow to import
+            from sloth.phases.addons.removal import plan_removals  # slow to import
 
             plans |= yield from plan_removals(dropped, key, cluster)
         return AddonComparisons(inputs=order.inputs, found=found, notes=frozenset(notes), plans=plans)

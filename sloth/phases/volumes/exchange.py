@@ -136,7 +136,7 @@ def list_volume_objects(client: Client, _say: object) -> list[Object]:
 
 def _replace_persistent_volume(note: LostVolume, client: Client, _say: object) -> bool:
     """Replace the old PersistentVolume with its successor. Every step is safe to repeat."""
-    from sloth.phases.volumes.claim_pods import ignore_api_statuses
+    from sloth.phases.claim_pods import ignore_api_statuses
 
     successor = json.loads(note.successor)
     [present] = client.look_up([(client.resource("persistentvolumes"), "", note.volume)])
@@ -157,7 +157,7 @@ def _replace_persistent_volume(note: LostVolume, client: Client, _say: object) -
 
 def _point_claim_to_new_node(client: Client, volume: Volume) -> None:
     """Point the PVC to its new node, and force-delete its pods on the old node, where no kubelet would confirm the deletion."""
-    from sloth.phases.volumes.claim_pods import has_ended, ignore_api_statuses, list_pods
+    from sloth.phases.claim_pods import has_ended, ignore_api_statuses, list_pods
 
     namespace, _, name = volume.claim.partition("/")
     with ignore_api_statuses(404):  # any update also makes the controller bind a `Lost` PVC now instead of at its next sync

@@ -8,7 +8,7 @@ from tests.cli.volumes.conftest import affinity
 
 COVERS = (
     "sloth/operations/volumes",
-    "sloth/phases/volumes/claim_pods.py",
+    "sloth/phases/claim_pods.py",
     "sloth/phases/volumes/views.py",
     "sloth/runtime/volume_inventory.py",
     "sloth/health/volumes.py",

@@ -26,7 +26,7 @@ from tests.kube.addons.test_verbs import up
 
 COVERS = (
     "sloth/phases/addons/apply.py",
-    "sloth/phases/addon_removal.py",
+    "sloth/phases/addons/removal.py",
     "sloth/addon_manager/installer.py",
     "sloth/cluster/change/site_checks.py",
     "sloth/operations/reconcile",

@@ -15,7 +15,7 @@ COVERS = (
     "sloth/cluster/lost_volumes.py",
     "sloth/phases/volumes/migration",
     "sloth/phases/volumes/exchange.py",
-    "sloth/phases/volumes/claim_pods.py",
+    "sloth/phases/claim_pods.py",
     "sloth/operations/backup/restore_volumes.py",
     "sloth/operations/volumes/restore.py",
 )

@@ -20,9 +20,9 @@ from sloth.model.timeout_factor import stretched
 from sloth.operations.backup.drill.drill_spec import LEASE_NAMESPACE
 from sloth.operations.backup.drill.escape_policy import POLICY, PROBE, build_policy, explain_escape_risk, is_host_path
 from sloth.operations.backup.drill.result import Check
+from sloth.phases.claim_pods import has_ended
 from sloth.phases.drain import with_kubeconfig
 from sloth.phases.find_server import build_api_request
-from sloth.phases.volumes.claim_pods import has_ended
 
 _POLICY_TIMEOUT = 60.0  # until the API server has loaded the policy
 _RBAC = "rbac.authorization.k8s.io"

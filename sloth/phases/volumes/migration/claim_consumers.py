@@ -11,7 +11,7 @@ from typing import Any
 from sloth.analytics.cluster_snapshot import Amounts, sum_pod_resources
 from sloth.analytics.limit_ranges import LimitRanges
 from sloth.model.volume import list_pod_claims
-from sloth.phases.volumes.claim_pods import has_ended
+from sloth.phases.claim_pods import has_ended
 
 Object = Mapping[str, Any]
 

@@ -25,10 +25,10 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.step import Script, script_from_steps
 from sloth.model.volume import Volume, VolumeMove, build_relocated_volume, create_stray_volume, parse_persistent_volume
+from sloth.phases.claim_pods import has_ended, list_pods
 from sloth.phases.drain import drain_nodes
 from sloth.phases.find_server import build_api_request, find_working_server
 from sloth.phases.logins import LoginFor
-from sloth.phases.volumes.claim_pods import has_ended, list_pods
 from sloth.phases.volumes.exchange import carry_out_exchange, exchange_volume, list_volume_objects, undo_exchange
 from sloth.phases.volumes.migration.claim_consumers import list_claim_consumers
 from sloth.phases.volumes.migration.directory_marks import mark_folder

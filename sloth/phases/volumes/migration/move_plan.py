@@ -39,10 +39,10 @@ from sloth.model.volume import (
     parse_persistent_volume,
 )
 from sloth.node_setup.node_settings import CONTROL_PLANE_TAINT, parse_taint
+from sloth.phases.claim_pods import has_ended
 from sloth.phases.find_server import build_api_request, find_working_server
 from sloth.phases.leaving_nodes import connect_to_leaving_nodes
 from sloth.phases.logins import LoginFor
-from sloth.phases.volumes.claim_pods import has_ended
 from sloth.phases.volumes.migration.claim_consumers import User, list_claim_consumers
 from sloth.phases.volumes.migration.objects import Object, Objects, read_objects
 from sloth.phases.volumes.migration.placement import DiskSpace, Placement, parse_disk_space
