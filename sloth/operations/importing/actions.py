@@ -68,7 +68,9 @@ def _convert_source(file: str, name: str | None, environment: Mapping[str, str])
         return _convert_inventory(file, {file: text}, name, environment)
     variables = Variables(environment)
     documents = read_documents(text, file, variables)
-    clusters = [(tool, document) for document in documents for tool, module in _DOCUMENTS.items() if module.matches(document)]
+    clusters = [
+        (tool, document) for document in documents for tool, module in _DOCUMENTS.items() if module.matches_format(document)
+    ]
     if not clusters and any(map(is_yaml_inventory, documents)):
         return _convert_inventory(file, {file: text}, name, environment)
     if not clusters:
@@ -80,18 +82,18 @@ def _convert_source(file: str, name: str | None, environment: Mapping[str, str])
     others = [other for other in documents if other is not chosen and not k0sctl.is_k0s_config(other)]
     draft.lose("it does not describe the cluster; manifests can be an addon with `path`", *others)
     draft.put(("kind",), "Cluster", chosen["apiVersion"], chosen["kind"])
-    _DOCUMENTS[tool].convert(draft, chosen)
+    _DOCUMENTS[tool].convert_to_draft(draft, chosen)
     return tool, draft
 
 
 def _convert_inventory(file: str, texts: dict[str, str], name: str | None, environment: Mapping[str, str]) -> tuple[str, Draft]:
     folder = Path(file) if Path(file).is_dir() else Path(file).parent
     inventory = read_inventory(texts, None if file == STDIN else folder, kubespray.add_playbook_groups)
-    tool = next((tool for tool, module in _INVENTORIES.items() if module.matches(inventory)), None)
+    tool = next((tool for tool, module in _INVENTORIES.items() if module.matches_format(inventory)), None)
     if tool is None:
         raise _unknown_format_error(file)
     draft = _start_draft([*(host.mention for host in inventory.hosts.values()), *inventory.definitions, *inventory.unread], name)
-    _INVENTORIES[tool].convert(draft, inventory, environment)
+    _INVENTORIES[tool].convert_to_draft(draft, inventory, environment)
     if file == STDIN or not (folder / "group_vars").is_dir():
         draft.note("no directory group_vars was found beside the inventory")
     return tool, draft
