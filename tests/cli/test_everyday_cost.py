@@ -14,7 +14,8 @@ from sloth.operations.audit.filters import AuditFilter
 from tools.bench.everyday import open_home, write_deploys
 
 COVERS = (
-    "sloth/cli/app", "sloth/cli/top_level_commands.py", "sloth/web/startup.py", "sloth/kube/audit/reading.py", "tools/bench/everyday.py",
+    "sloth/cli/app", "sloth/cli/top_level_commands.py", "sloth/web/startup.py", "sloth/kube/audit/reading.py",
+    "tools/bench/everyday.py",
 )  # fmt: skip
 
 ENGINE = ("sloth.phases", "sloth.runtime.context", "sloth.engine.runner", "paramiko", "rich", "cryptography")

@@ -16,14 +16,14 @@ ALLOWED = {
     "defines the test": (
         "model/options.py",
         "model/user.py",
-        "runtime/prompts.py",
+        "runtime/terminal_user.py",
     ),
     "a script is refused": (
         "operations/nodes/action_maintenance.py",
         "runtime/backup_trust.py",
         "runtime/confirmation.py",
         "runtime/missing_requirements.py",
-        "runtime/second_spec.py",
+        "runtime/spec_conflicts.py",
         "runtime/waivers.py",
     ),
     "a script gets the default answer": (
@@ -41,10 +41,10 @@ ALLOWED = {
         "runtime/operator_keys.py",
     ),
     "connects a session to the terminal": (
-        "cli/app/one_off.py",
-        "cli/app/pods.py",
+        "cli/app/one_off_job.py",
+        "cli/app/logs_and_exec.py",
         "cli/app/psql.py",
-        "cli/dialogue.py",
+        "cli/ask_dialogue.py",
         "cli/kube/verbs/exec.py",
         "ssh/interactive.py",
     ),
@@ -52,9 +52,9 @@ ALLOWED = {
         "hints.py",
         "operations/nodes/command_exec.py",
         "runtime/run_command.py",
-        "terminal/actions_view.py",
+        "terminal/github_actions.py",
         "terminal/hidden_input.py",
-        "terminal/sentences.py",
+        "terminal/word_wrap.py",
     ),
 }
 

@@ -45,7 +45,7 @@ def test_a_flow_has_at_most_120_lines(flow):
 
 def test_no_provider_is_named_in_core_code(nodes):
     """Nothing cloud-specific outside providers/: core reaches plugins through the registry."""
-    allowed = {ROOT / "sloth" / "config" / "assemble.py"}
+    allowed = {ROOT / "sloth" / "config" / "schema_assembly.py"}
     allowed.add(ROOT / "sloth" / "model" / "volume.py")  # `local` is a field of a PersistentVolume
     allowed.add(ROOT / "sloth" / "micro" / "gateway" / "export.py")  # and of a rate limit
     allowed.add(ROOT / "sloth" / "security" / "firewall.py")  # and a type of address in nftables

@@ -33,14 +33,14 @@ FAULTS = {
     "unasked-prune": Fault(
         "sloth/operations/maintenance/window.py", "_list_jobs", "object.__setattr__(maintenance, 'prune', True)"
     ),
-    "hand-over": Fault("sloth/phases/volumes/migration/migrate.py", "hand_over", "return cluster"),
+    "hand-over": Fault("sloth/phases/volumes/migration/migrate.py", "migrate_volumes", "return cluster"),
     "volumes": Fault("sloth/phases/volumes/guard.py", "accept_loss", "return cluster"),
-    "consent": Fault("sloth/cluster/data_loss_consent.py", "_require_flag"),
-    "quorum": Fault("sloth/phases/kubernetes/quorum.py", "_judge"),
-    "protect": Fault("sloth/runtime/spec_conflicts.py", "guard_protection"),
+    "consent": Fault("sloth/cluster/data_loss_consent.py", "_require_data_loss_flag"),
+    "quorum": Fault("sloth/phases/kubernetes/quorum.py", "_enforce_verdict"),
+    "protect": Fault("sloth/runtime/spec_conflicts.py", "enforce_protection"),
     "secrets-key": Fault("sloth/phases/unknown_encryption_keys.py", "refuse_unknown_keys"),
     "unfinished": Fault("sloth/phases/unfinished_operations.py", "find_blocker"),
-    "last-copy": Fault("sloth/backup/pruning.py", "_choose_best", "return []"),
+    "last-copy": Fault("sloth/backup/pruning.py", "_choose_best_volume_backups", "return []"),
     "rollback-keys": Fault("sloth/operations/state/rollback_keys.py", "with_later_keys", "return record"),
     "second-cluster": Fault("sloth/operations/backup/lost_cluster.py", "check_second_cluster", "return []"),
 }

@@ -225,7 +225,8 @@ SUITES = (
     # A third worker uses the time in which tests wait.
     toy("unit/slow", "gate", 14, SLOW, without=NOT_UNIT, options=(*NO_SERVER, IN_ORDER), workers=3, measured=True),
     on_api("kube/guards", "gate", 7, (*KUBE_GUARDS, "tests/kube/tenants"), options=("-m", "kube"),
-           workers=2, measured=True, builds=1, covers="sloth/kube sloth/addon_manager sloth/applications sloth/operations/tenants"),
+           workers=2, measured=True, builds=1,
+           covers="sloth/kube sloth/addon_manager sloth/applications sloth/operations/tenants"),
     on_api("managed/flows", "gate", 1, ("tests/managed/flows",), measured=True,
            covers="sloth/managed sloth/cluster/managed_up.py sloth/runtime/managed.py sloth/runtime/state_sync/managed_guard.py "
                   "sloth/operations/upgrade/managed.py sloth/operations/upgrade/managed_actions.py "
@@ -252,7 +253,8 @@ SUITES = (
                  "sloth/node_setup/files/history.sh"),
     Suite("disks", "gate", 1, ("tests/disks",),
           covers="sloth/backup/aside.sh sloth/node_setup/data_disks.py sloth/node_setup/files/disks.sh "
-                 "sloth/node_setup/files/grow.sh sloth/engine/steps.sh sloth/contracts/artifact_delivery.py sloth/phases/completion_marker.py"),
+                 "sloth/node_setup/files/grow.sh sloth/engine/steps.sh sloth/contracts/artifact_delivery.py "
+                 "sloth/phases/completion_marker.py"),
     Suite("ssh", "gate", 1, ("tests/ssh",), workers=2, covers="sloth/ssh providers/ssh"),
     toy("degraded-cluster/guards", "gate", 2,
         modules("degraded_cluster", "pending_change rollback returning waivers maintain_guards maintain_halts empty_cache "
@@ -325,8 +327,8 @@ SUITES = (
     on_api("maintenance-windows/drains", "long", 1, modules("maintenance_windows", "drains"),
            covers="sloth/phases/nodes/temporary_drain.py sloth/analytics/drain_planner.py"),
     on_api("maintenance-windows/faults", "long", 15, modules("maintenance_windows", "faults"), options=BY_TEST, workers=2,
-           covers="sloth/operations/maintenance/window.py sloth/operations/maintenance/phase_recheck.py sloth/phases/nodes/uncordon.py "
-                  "sloth/phases/nodes/rolling"),
+           covers="sloth/operations/maintenance/window.py sloth/operations/maintenance/phase_recheck.py "
+                  "sloth/phases/nodes/uncordon.py sloth/phases/nodes/rolling"),
     toy("maintenance-windows/year", "long", 6, modules("maintenance_windows", "year"), options=BY_TEST, workers=2),
     on_api("request-path", "long", 8, ("tests/request_path",), builds=1,
            covers="addons/traefik templates/cloud/forward.sh sloth/phases/hosts/nat.py sloth/addon_manager/ingress.py"),
@@ -341,7 +343,8 @@ SUITES = (
     Suite("mesh/invitations", "long", 5, modules("mesh", "invitations"), covers="sloth/mesh/invitations"),
     Suite("mesh/guests", "long", 1, modules("mesh", "guests"), needs=("docker",),
           covers="sloth/mesh/guests.py sloth/mesh/guest_firewall.py sloth/mesh/clients.py"),
-    on_nodes("virtual-ip", "long", 6, ("tests/virtual_ip",), covers="sloth/node_setup/virtual_ip.py sloth/phases/kubernetes/virtual_ip.py"),
+    on_nodes("virtual-ip", "long", 6, ("tests/virtual_ip",),
+             covers="sloth/node_setup/virtual_ip.py sloth/phases/kubernetes/virtual_ip.py"),
     on_nodes("lab", "long", 5, ("tests/lab",), workers=2, covers="sloth/mesh sloth/ssh sloth/backup/sign_part.pl"),
     # Alone: beside another cluster, its five nodes starve on two cores.
     on_nodes("e2e/ha", "long", 12, modules("e2e", "ha"), covers="sloth/etcd sloth/cluster/change"),
@@ -358,7 +361,8 @@ SUITES = (
     Suite("clouds/hcloud-go", "long", 1, modules("clouds", "hcloud_go"), needs=("offline", "hcloud-go"),
           covers="providers/hcloud/addresses.py"),
     Suite("clouds/nodes", "long", 17, ("tests/clouds/nodes",), options=BY_TEST, needs=CLOUD, workers=2, in_memory=True,
-          covers="sloth/clouds/inherited_locations.py sloth/cluster/change/locations.py sloth/cluster/change/control_plane_move.py"),
+          covers="sloth/clouds/inherited_locations.py sloth/cluster/change/locations.py "
+                 "sloth/cluster/change/control_plane_move.py"),
     Suite("clouds/runs", "long", 5, ("tests/clouds/runs",),
           without=(*modules("clouds/runs", "kills large"), *CLOUD_GUARDS), needs=CLOUD, workers=2, in_memory=True,
           covers="sloth/clouds sloth/object_store sloth/phases/machines/protection.py sloth/cluster/plan_accounts.py "
@@ -443,7 +447,8 @@ SUITES = (
     long("kills", 3, covers="sloth/engine sloth/state"),
     long("control_plane_swap", 9, covers="sloth/phases/kubernetes/control_plane.py"),
     long("links", 10, covers="sloth/mesh/links.py sloth/phases/cluster_links.py"),
-    long("mounted_claims", 20, builds=6, covers="sloth/cluster/volume_restore/mounted.py sloth/cluster/volume_restore/mounting.py"),
+    long("mounted_claims", 20, builds=6,
+         covers="sloth/cluster/volume_restore/mounted.py sloth/cluster/volume_restore/mounting.py"),
     long("moving_in", 2, covers="sloth/operations/importing"),
     long("newcomer", 5, builds=10, covers="docs/install.md docs/guide/publish.md sloth/runtime/artifacts.py"),
     long("own_pod_network", 5, covers="sloth/phases/kubernetes/pod_network.py"),

@@ -41,8 +41,9 @@ openssl req -new -key /run/key.pem -subj /O=system:nodes/CN=system:node:{node} |
 ln -sf "$PWD/kubelet-client-old.pem" kubelet-client-current.pem
 rm /run/ca.pem /run/key.pem"""
 # Runs a command that stores the administrator's certificate, as it was run more than a year ago.
-YEAR_AGO = """"$(uv tool dir)/sloth-kubernetes/bin/python" -c 'import datetime, runpy, sloth.certificates.admin_certificate as login
-login.LIFETIME = datetime.timedelta(seconds=30)
+YEAR_AGO = """"$(uv tool dir)/sloth-kubernetes/bin/python" -c 'import datetime, runpy
+from sloth.certificates import admin_certificate
+admin_certificate.LIFETIME = datetime.timedelta(seconds=30)
 runpy.run_module("sloth", run_name="__main__")' """
 # The lab's hosts share this machine's disk, so they usually evict nothing. Here they get sloth's own thresholds.
 WITH_EVICTION = """\

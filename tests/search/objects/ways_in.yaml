@@ -9,7 +9,7 @@
   modules: [cli/kube/verbs/delete, cli/kube/raw]
 - ways: [kube_replace, kube_replace_by_force, kube_patch, kube_edit, kube_scale, kube_autoscale]
   commands: [kube replace, kube patch, kube edit, kube scale, kube autoscale]
-  modules: [cli/kube/verbs/replace, cli/kube/verbs/patch, cli/kube/verbs/edit, cli/kube/verbs/scale, cli/kube/writing]
+  modules: [cli/kube/verbs/replace, cli/kube/verbs/patch, cli/kube/verbs/edit, cli/kube/verbs/scale, cli/kube/write_options]
 - ways: [page_upload, page_edit, page_edit_as_text, page_undo, api_apply]
   routes: [plan_manifests, plan_edit, plan_undo, apply_plan, apply_manifests]
   modules: [fleet/changes/edit, fleet/changes/undo, fleet/changes/upload]
@@ -23,13 +23,14 @@
   modules: [fleet/plans/objects, fleet/plans/undo]
 - ways: [addon_up, chart_apply, chart_rollback, addon_remove]
   commands: [up, plan, addons plan, addons apply, addons rollback, addons remove]
-  modules: [catalogue/apply_set, catalogue/external, catalogue/history, catalogue/live, catalogue/namespaces, catalogue/releases,
-    catalogue/removal, applications/revisions, applications/stages]
+  modules: [addon_manager/apply_set, addon_manager/external, addon_manager/rollback, addon_manager/installer,
+    addon_manager/namespaces, addon_manager/helm_releases, addon_manager/removal, applications/revisions,
+    applications/deploy_stages]
 - ways: [chart_hook]
-  modules: [catalogue/hooks]
+  modules: [addon_manager/hooks]
 - ways: [tenant_change_and_delete]
   commands: [tenants create, tenants delete]
-  modules: [operations/tenants/actions, operations/tenants/live]
+  modules: [operations/tenants/actions, operations/tenants/cluster_tenants]
 - ways: [reconcile]
   commands: [reconcile]
   modules: [operations/reconcile/actions]
@@ -51,55 +52,57 @@
   modules: [operations/micro/deployment/actions, operations/micro/deployment/history, operations/micro/deployment/rollout,
     operations/micro/deployment/migration, operations/micro/deployment/database]
 - reason: It sends only a dry run, to learn whether a claim can be resized.
-  modules: [operations/micro/deployment/broker_stage]
+  modules: [operations/micro/deployment/broker_choice]
 - reason: They work on nodes, their disks and etcd, which a lone API server lacks. See tests/search/volumes and tests/e2e.
   commands: [offboard, down, stop, start, recover, maintain, upgrade apply,
     certs rotate, autoscaler serve, images load, images remove,
     nodes add, nodes cordon, nodes drain, nodes invite, nodes reboot, nodes remove, nodes replace, nodes uncordon, nodes update,
     kube cordon, kube drain, kube taint, kube uncordon,
     backup create, backup prune, backup restore, backup schedule, backup verify, volumes adopt, volumes reset, volumes restore]
-  modules: [cluster/release, fleet/plans/nodes, managed/nodes, operations/autoscaler/phase_keep, operations/volumes/reset,
-    operations/nodes/phase_cordon, operations/nodes/update/kured, cluster/claims/new_claim, cluster/claims/phase,
-    cluster/claims/mounted, cluster/claims/new_volume, catalogue/longhorn/leaving, phases/claim_pods, phases/drain, phases/volume_exchange,
-    cluster/claims/databases, operations/volumes/database_copy, phases/vacate, phases/copies,
-    cluster/change/address_node, operations/autoscaler/phase_annotate]
+  modules: [cluster/controller_resources, fleet/plans/nodes, managed/nodes, operations/autoscaler/phase_keep,
+    operations/volumes/reset, operations/nodes/phase_cordon, operations/nodes/update/kured, cluster/volume_restore/new_claim,
+    cluster/volume_restore/phase, cluster/volume_restore/mounted, cluster/volume_restore/new_volume,
+    addon_manager/longhorn/node_removal, phases/claim_pods, phases/drain, phases/volumes/exchange,
+    cluster/volume_restore/databases, operations/volumes/database_copy, phases/nodes/temporary_drain, phases/replicated_volumes,
+    cluster/change/dns_node_protection, operations/autoscaler/phase_annotate]
 - reason: It deletes only an application's own Job, by its uid. See tests/applications/kube/test_template.py.
   modules: [applications/migration]
 - reason: They write only an application's own workloads, journal and credentials. See tests/applications/kube/test_access.py.
   commands: [app deploy, app rollback, app restart, app grant, app revoke, app list, app logs, app run, app exec, app psql]
-  modules: [applications/pull, applications/credentials, applications/images, applications/journal, applications/stopping,
-    applications/switch, cli/app/namespaced, cli/app/one_off, fleet/plans/applications]
+  modules: [applications/pull, applications/credentials, applications/image_deploy, applications/deploy_journal,
+    applications/stop_workloads, applications/version_switch, cli/app/kubeconfig_deploy, cli/app/one_off_job,
+    fleet/plans/applications]
 - reason: They write only the Pod Security level of an application's namespace, and the admission policy for the owners of domains.
-  modules: [applications/addon, applications/namespace_level, applications/owners]
+  modules: [applications/deploy, applications/pod_security, applications/domain_ownership]
 - reason: It writes only an annotation of an application's marker. See tests/applications/kube/test_image_folders.py.
-  modules: [applications/losses]
+  modules: [applications/deploy_losses]
 - reason: It only restarts Deployments. See tests/applications/kube/test_database_clients.py.
   modules: [applications/database_clients]
 - reason: It writes only the Secret with the key of an application's bucket, and restarts that application.
-  modules: [applications/garage]
+  modules: [applications/garage_bucket]
 - reason: It deletes a database's replicas only when their data is elsewhere. See tests/applications/kube/test_replicas.py.
-  modules: [applications/replicas]
+  modules: [applications/database_replicas]
 - reason: It changes only a condition in the status of a site's failed Certificate.
-  modules: [applications/issuance]
+  modules: [applications/certificate_issuance]
 - reason: It replaces a service project's signing key after a restore. See tests/micro/real/test_restored_keys.py.
   modules: [backup/project_keys]
 - reason: It deletes only the volume snapshots that `down` has listed.
   modules: [cluster/snapshots]
 - reason: It creates one StorageClass, and changes an annotation of another. See tests/managed/flows/test_default_class.py.
-  modules: [managed/default_class]
+  modules: [managed/default_storage_class]
 - reason: It adds and removes only the finalizer of the user's own controller.
   modules: [fleet/controller]
 - reason: It writes one ConfigMap of sloth's own. See tests/managed/flows/test_old_state.py.
-  modules: [runtime/sync/managed_guard]
+  modules: [runtime/state_sync/managed_guard]
 - reason: They write only what a backup has, which a trial cannot choose, and show the losses of `--overwrite`. See tests/namespaces.
-  modules: [operations/backup/namespace/claims, operations/backup/namespace/plan, operations/backup/namespace/with_status,
-            operations/backup/namespace/write]
+  modules: [operations/backup/namespace/claims, operations/backup/namespace/plan,
+    operations/backup/namespace/custom_resource_status, operations/backup/namespace/write_objects]
 - reason: They change events in a broker, and no object. See tests/micro/real/test_events_command.py.
   commands: [micro events list, micro events retry, micro events discard]
   modules: [operations/micro/events]
 - reason: It changes only its own throw-away cluster.
   commands: [backup drill]
-  modules: [operations/backup/drill/confine, operations/backup/drill/phases]
+  modules: [operations/backup/drill/confine_pods, operations/backup/drill/start_workloads]
 - reason: They pass on the user's own requests or programs, which sloth does not interpret.
   commands: [ssh, nodes exec, kube attach, kube cp, kube exec, kube port-forward, kube proxy, kube with]
   routes: [attach_to_pod, exec_in_pod, forward_to_pod, open_forward, close_forward]
@@ -121,8 +124,8 @@
     kube create service externalname, kube create service loadbalancer, kube create service nodeport, kube create serviceaccount,
     kube create token]
   routes: [create_object, accept_warnings, withdraw_acceptance]
-  modules: [cli/kube/verbs/expose, cli/kube/verbs/run, fleet/election, operations/conformance/runner, operations/logins/certificate,
-    phases/links, web/acceptances]
+  modules: [cli/kube/verbs/expose, cli/kube/verbs/run, fleet/leader_election, operations/conformance/suite_pod,
+    operations/logins/certificate, phases/cluster_links, web/accepted_warnings]
 - reason: They write no object of a cluster.
   commands: [addons history, addons list, addons outdated, addons show,
     audit show, audit verify, autoscaler status, backup list, backup show,
@@ -143,5 +146,5 @@
     validate_spec_edit, publish_plan, publish_proposal, publish_run, reject_proposal]
   tools: [applications, changes, cost, count_fitting, describe, drift, events, health, logs, look, simulate_failure, top, who_can]
 - reason: They use a method of the same name on something else.
-  modules: [cli/kube/verbs/config, gitops/mend_files, micro/brokers/queue_group, micro/outbox,
-    micro/client/pool, micro/gateway/pilot, runtime/context]
+  modules: [cli/kube/verbs/config, gitops/write_changes, micro/brokers/queue_group, micro/outbox, micro/client/endpoint_pool,
+    micro/gateway/pilot, runtime/context]

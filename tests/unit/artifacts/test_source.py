@@ -277,7 +277,7 @@ def test_the_first_word_is_how_long_it_takes_and_why(builder, go, events, source
 
 
 def test_what_go_has_compiled_before_a_kill_is_not_expected_again(builder, go, events, monkeypatch):
-    monkeypatch.setattr("sloth.artifacts.build_from_source.go_build._BYTE", 1.0)
+    monkeypatch.setattr("sloth.artifacts.build_from_source.go_build._SECONDS_PER_BYTE", 1.0)
     totals = []
     for stale in (["fmt", "os", A.package], [A.package]):
         go.set(stale=stale)

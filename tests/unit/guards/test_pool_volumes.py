@@ -104,9 +104,9 @@ def test_whoever_advises_a_replacement_says_what_it_deletes():
     advice = re.compile(r"""(?<!")"[^"\n]*sloth (nodes replace|up (\{' '.join\(f')?--replace)""")
     silent = {name for name, text in sources.items() if advice.search(text) and "REPLACING_DELETES" not in text}
     assert silent == {
-        "cluster/change/question.py",  # in the question that lists the losses
-        "cluster/change/server_move.py",  # advises a dry run, which lists the losses
-        "cluster/replace.py",  # advises a dry run, which lists the losses
+        "cluster/change/confirm.py",  # in the question that lists the losses
+        "cluster/change/control_plane_move.py",  # advises a dry run, which lists the losses
+        "cluster/replace_guard.py",  # advises a dry run, which lists the losses
         "operations/recover/diagnosis.py",  # its actions say it
-        "phases/unfinished.py",  # continues a replacement that keeps the data
+        "phases/unfinished_operations.py",  # continues a replacement that keeps the data
     }
