@@ -80,7 +80,10 @@ def apply(node: Node, cluster: Cluster) -> Script[None]:
     now = state(cluster)
     if now is None:
         return
-    in_force = f"grep -q '^ *{_ANNOTATION}: \"*{hash_config(now)}\"*$' {_MANIFEST} && grep -q -- '--encryption-provider-config=' {_MANIFEST}"
+    in_force = (
+        f"grep -q '^ *{_ANNOTATION}: \"*{hash_config(now)}\"*$' {_MANIFEST}"
+        f" && grep -q -- '--encryption-provider-config=' {_MANIFEST}"
+    )
     yield [
         *files(cluster),
         Put(path=CONFIG, content=render_init_config(node, cluster), mode=0o600),

@@ -82,7 +82,8 @@ def _control_plane_files(node: Node, cluster: Cluster) -> list[Step]:
         Do(
             title="renew the API server's certificate for its names",
             # The API server reads a new certificate by itself; nothing restarts.
-            unless=f'! [ -s {JOINED_MARKER} ] || [ "$(cat {SANS_FILE} 2>/dev/null)" = {quote(" ".join(list_api_server_sans(cluster)))} ]',
+            unless=f"! [ -s {JOINED_MARKER} ] || "
+            f'[ "$(cat {SANS_FILE} 2>/dev/null)" = {quote(" ".join(list_api_server_sans(cluster)))} ]',
             run="rm -f /etc/kubernetes/pki/apiserver.crt /etc/kubernetes/pki/apiserver.key && "
             f"kubeadm init phase certs apiserver --config {CONFIG} >/dev/null",
             hint="kubeadm certs check-expiration",

@@ -106,7 +106,8 @@ def member(how: str) -> Do:
     return Do(
         title="record the membership",
         unless=f"[ -s {JOINED_MARKER} ]",
-        run=f"mkdir -p {JOINED_MARKER.rpartition('/')[0]} && echo {how} >{JOINED_MARKER}.new && sync {JOINED_MARKER}.new && mv {JOINED_MARKER}.new {JOINED_MARKER}"
+        run=f"mkdir -p {JOINED_MARKER.rpartition('/')[0]} && echo {how} >{JOINED_MARKER}.new"
+        f" && sync {JOINED_MARKER}.new && mv {JOINED_MARKER}.new {JOINED_MARKER}"
         f" && rm -f {ATTEMPT_MARKER}",
     )
 

@@ -62,7 +62,8 @@ class Gcp(Cloud):
     # InstanceSetup).
     files = {"/etc/default/instance_configs.cfg": "[InstanceSetup]\nset_host_keys = false\n"}
     credentials = (
-        Credential("GOOGLE_CREDENTIALS", "credentials", "JSON key of a service account", ways=("key",), rivals=_OTHER_LOGIN_VARIABLES),
+        Credential("GOOGLE_CREDENTIALS", "credentials", "JSON key of a service account", ways=("key",),
+                   rivals=_OTHER_LOGIN_VARIABLES),
         Credential("GOOGLE_APPLICATION_CREDENTIALS", what="File with a key or other credentials", secret=False, ways=("file",),
                    rivals=_OTHER_LOGIN_VARIABLES),
         Credential("GOOGLE_PROJECT", "project", "Id of the project", secret=False, account=True, also=("GOOGLE_CLOUD_PROJECT",)),

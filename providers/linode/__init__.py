@@ -91,7 +91,8 @@ def _check_name_lengths(spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigErr
         yield ConfigError(
             "cloud/long-name",
             f"the names of cluster {spec.name} and node {node} are too long for Linode's labels and tags",
-            detail=f"limits: {_MAX_CLUSTER_NAME} characters for the cluster, {_MAX_NODE_NAME} for a node, {_MAX_LABEL_LENGTH} for both with a hyphen",
+            detail=f"limits: {_MAX_CLUSTER_NAME} characters for the cluster, {_MAX_NODE_NAME} for a node, "
+            f"{_MAX_LABEL_LENGTH} for both with a hyphen",
             where=f"spec.pools[{pool.name}]",
             hint="shorten the pool's or the cluster's name",
         )

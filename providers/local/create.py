@@ -110,7 +110,8 @@ def _build_create_arguments(
         **{key: value for key, value in spec.labels.items() if not key.startswith("sloth.")},
         labels.CLUSTER: spec.name, labels.NODE: request.name, labels.ROLE: request.role, labels.POOL: request.pool,
         labels.ADDRESS: settings.address, labels.SSH: str(ssh), labels.API: str(api) if server else "",
-        labels.IMAGE: image.key, labels.MODE: settings.mode, labels.CGROUP: settings.cgroup, labels.CPU_SHARE: str(settings.cpu_share),
+        labels.IMAGE: image.key, labels.MODE: settings.mode, labels.CGROUP: settings.cgroup,
+        labels.CPU_SHARE: str(settings.cpu_share),
         labels.PROXY_MODE: settings.proxy_mode, labels.MOUNTS: mounts.to_label(folders),
         labels.EPHEMERAL_STORAGE: str(int(settings.ephemeral_storage)),
     }  # fmt: skip

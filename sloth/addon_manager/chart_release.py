@@ -110,11 +110,10 @@ class ChartRelease:
         resumed = state.adopted and not any(release.succeeded and not release.foreign for release in self._installed_revisions)
         if not resumed and (latest.status != DEPLOYED or self._is_outdated(latest, state)):
             return self._plan_next_revision()
+        definitions = apply_addon_patches(self._renderer.definitions, self.spec, whole=False)
         return Revision(
             release=latest,
-            definitions=self._renderer.select_own_definitions(
-                apply_addon_patches(self._renderer.definitions, self.spec, whole=False)
-            ),
+            definitions=self._renderer.select_own_definitions(definitions),
             earlier=self._stored_revisions,
             operation="adopt" if resumed else "",
             digest=keyed_digest(self.key, [self._inputs_digest, latest.revision]),
@@ -142,13 +141,10 @@ class ChartRelease:
     def _is_outdated(self, release: Release, state: State) -> bool:
         """Return whether cluster data that the deployed chart looks up has changed."""
         baseline = release.origin.baseline
-        if baseline is None:
+        if not baseline or not baseline.is_outdated(self._renderer.render_cached(state.rendered_as), self.key, release.titles):
             return False
-        changed = baseline.is_outdated(self._renderer.render_cached(state.rendered_as), self.key, release.titles)
         # A chart that misses its own Secret generates a new password. The stored one is put back first.
-        return (
-            changed and list_secret_values(release.objects).keys() <= read_live_secret_values(release.objects, self.client).keys()
-        )
+        return list_secret_values(release.objects).keys() <= read_live_secret_values(release.objects, self.client).keys()
 
     def with_baseline(self, release: Release) -> Release:
         """Add a baseline of the chart's lookups, now that its objects exist. A reused rendering keeps its baseline."""
@@ -201,9 +197,8 @@ class ChartRelease:
             for item in filter(None, fetch_live_objects(wanted, self.client))
             if self._renderer.identity.owns(item) or (list_hook_events(item) and get_object_identity(item) in own_hooks)
         ]
-        stored = preserve_ignored_fields(
-            [item for release in releases for item in release.objects], self.spec.ignore, self.client
-        )
+        signed = [item for release in releases for item in release.objects]
+        stored = preserve_ignored_fields(signed, self.spec.ignore, self.client)
         return [*hooks, *(() if self._current_revisions else self._live_objects), *live, *stored]
 
     def _plan_next_revision(self) -> Revision:
@@ -215,9 +210,8 @@ class ChartRelease:
         if adoption:
             fresh = replace(fresh, adoption=adoption, digest=keyed_digest(self.key, [fresh.digest, adoption.revision]))
         running = adoption.objects if adoption else ()
-        random = find_generated_keys(
-            *(self._renderer.patch_and_label_all(each.objects) for each in (sample.first, sample.second))
-        )
+        renderings = [self._renderer.patch_and_label_all(each.objects) for each in (sample.first, sample.second)]
+        random = find_generated_keys(*renderings)
         present = read_live_secret_values([*fresh.list_all(), *running], self.client)
         if adoption:  # applications add keys of their own, which stay
             rendered = adoption.list_keys() | list_secret_values(fresh.list_all()).keys()
@@ -239,19 +233,15 @@ class ChartRelease:
             revision = self._adopt_legacy_objects(fresh) if operation == "adopt" else self._reuse_stored_rendering(fresh, present)
         lost = kept.lost
         if revision.release is not fresh.release:
-            lost, intact = (
-                set(),
-                intact - find_regenerated_keys(revision.list_all(), list_secret_values(fresh.list_all()), intact),
-            )
+            lost = set()
+            intact = intact - find_regenerated_keys(revision.list_all(), list_secret_values(fresh.list_all()), intact)
         renewed = self._find_renewed_keys(revision, present, generated - intact) | lost
         if revision.release is fresh.release:
             generated = random | kept.intact | (generated - renewed)  # a removal also keeps passwords outside Secrets
         release = revision.release
         assert release.state  # noqa: S101  it is new, or one of sloth's
-        last = next(
-            filter(self._has_same_inputs, reversed(self._current_revisions)),
-            self._current_revisions[-1] if self._current_revisions else None,
-        )
+        newest = self._current_revisions[-1] if self._current_revisions else None
+        last = next(filter(self._has_same_inputs, reversed(self._current_revisions)), newest)
         former = last.objects if last and (history or not running) else running or self._live_objects
         release = replace(
             release,
@@ -290,9 +280,8 @@ class ChartRelease:
         """Return the Secret keys that get new values. An ignored key counts only if its new value may be in another field."""
         written = revision.list_objects_to_write()
         renewed = find_regenerated_keys(written, present, generated)
-        ignored = list_secret_values(revision.release.objects).keys() - list_secret_values(
-            without_ignored(revision.release.objects, self.spec.ignore)
-        )
+        managed = without_ignored(revision.release.objects, self.spec.ignore)
+        ignored = list_secret_values(revision.release.objects).keys() - list_secret_values(managed)
         titles = {title for title, _ in ignored}
         others = [item for item in written if format_object_title(item) not in titles]
         if not ignored or any(get_object_identity(item) in revision.random for item in others):
@@ -305,9 +294,8 @@ class ChartRelease:
         kept = KeptValues(first.objects, second.objects, previous)
         is_random = bool(find_random_fields(first.objects, second.objects))
         second = replace(second, objects=KeptValues(second.objects, first.objects, previous).objects)
-        first = replace(
-            first, objects=kept.objects, details={**first.details, "notes": kept.substitute_old_values(first.details["notes"])}
-        )
+        details = {**first.details, "notes": kept.substitute_old_values(first.details["notes"])}
+        first = replace(first, objects=kept.objects, details=details)
         definitions, objects, hooks = self._renderer.finish(first.objects)
         random = find_random_fields([*objects, *hooks], self._renderer.patch_and_label_all(second.objects))
         secret = self.source.confidential or bool(self.source.secrets()) or has_inline_secrets(self.spec) or is_random
@@ -322,11 +310,8 @@ class ChartRelease:
             details=first.details,
         )
         lookups = release.select_foreign_lookups(first.lookups)
-        parts = [
-            self._inputs_digest,
-            blank_fields(first.objects, find_differences(first.objects, second.objects)),
-            self._renderer.definitions,
-        ]
+        stable = blank_fields(first.objects, find_differences(first.objects, second.objects))
+        parts = [self._inputs_digest, stable, self._renderer.definitions]
         if is_random and lookups:
             parts.append(lookups)
         states = [earlier.state for earlier in self._installed_revisions[-2:]]
@@ -375,11 +360,8 @@ class ChartRelease:
         applied = find_last_applied(self.spec.name, first, second, values, self.client, seal=self.seal)
         if applied is None:
             return fresh
-        objects = [
-            *(item for item in fresh.release.objects if item["kind"] in KINDS_WITH_CONTENT),
-            *map(self._renderer.identity.mark, applied),
-        ]
-        return self._with_running_objects(fresh, objects)
+        with_content = [item for item in fresh.release.objects if item["kind"] in KINDS_WITH_CONTENT]
+        return self._with_running_objects(fresh, [*with_content, *map(self._renderer.identity.mark, applied)])
 
     def _with_running_objects(self, fresh: Revision, objects: Sequence[Object]) -> Revision:
         """Return `fresh` with the running `objects` instead of its own objects."""
@@ -425,9 +407,8 @@ class ChartRelease:
         # An adoption promises to renew nothing. So does a changed `lookup` if the generated keys are unknown.
         is_unknown = is_unedited and deployed is not None and deployed.origin.generated is None
         promised = unasked or is_unknown or bool(revision.adoption)
-        return describe_regenerated_values(
-            revision.list_objects_to_write(), renewed, self._find_volumes(revision), promised=promised
-        )
+        written = revision.list_objects_to_write()
+        return describe_regenerated_values(written, renewed, self._find_volumes(revision), promised=promised)
 
     def _find_volumes(self, revision: Revision) -> list[str]:
         return find_volumes(self.spec.name, revision.list_all(), self.client)
@@ -439,9 +420,8 @@ class ChartRelease:
         fits = shown is not None and (shown.inputs, shown.revision) == (self._inputs_digest, revision)
         if shown and fits and not Baseline.of(shown.first, shown.second, self.key).is_outdated(first, self.key):
             return shown
-        sample = Sample(
-            inputs=self._inputs_digest, revision=revision, first=first, second=self._renderer.render(revision, again=True)
-        )
+        second = self._renderer.render(revision, again=True)
+        sample = Sample(inputs=self._inputs_digest, revision=revision, first=first, second=second)
         self.samples[self.spec.name] = sample
         return sample
 

@@ -173,7 +173,8 @@ def describe_regenerated_values(
         if not keys:
             continue
         kind, namespace, name = get_object_identity(item)
-        text = f"{format_object_title(item)} loses the generated value of {format_named_list('key' if is_secret(item) else 'field', keys)}"
+        named = format_named_list("key" if is_secret(item) else "field", keys)
+        text = f"{format_object_title(item)} loses the generated value of {named}"
         locks_out = bool(volumes) and not _CERTIFICATE_KEYS.issuperset(keys)
         if locks_out:
             text += f", which the data in {', '.join(volumes)} may need"

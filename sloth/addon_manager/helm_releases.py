@@ -229,7 +229,8 @@ class Releases:
             raise KubernetesError(
                 "addons/too-large",
                 f"the release of {self.name} does not fit into a Secret",
-                detail=f"its objects and values have {len(packed)} bytes when they are compressed; the limit is {_MAX_SECRET_BYTES}",
+                detail=f"its objects and values have {len(packed)} bytes when they are compressed; "
+                f"the limit is {_MAX_SECRET_BYTES}",
                 hint=f"switch off large parts in the values of `{self.name}`, and install them as an addon with `path`",
             )
         secret = {

@@ -106,7 +106,10 @@ def build_new_cilium_defaults(cluster: Cluster) -> dict[str, Any]:
 
 
 def has_older_cilium(client: Client) -> bool:
-    """Tell whether Cilium was installed without `build_new_cilium_defaults`. The mark is in the cluster, so backups have it too."""
+    """Tell whether Cilium was installed without `build_new_cilium_defaults`.
+
+    The mark is in the cluster, so backups have it too.
+    """
     agents = client.list("daemonsets", "kube-system", labels="k8s-app=cilium")
     return any(_DEFAULTS_ANNOTATION not in (agent["metadata"].get("annotations") or {}) for agent in agents)
 

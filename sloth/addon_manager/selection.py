@@ -203,9 +203,8 @@ class SelectedAddon:
             def chart(spec: AddonSpec) -> Sequence[dict[str, Any]]:
                 from sloth.addon_manager.upstream_chart import render_upstream_chart  # no default addon has a chart
 
-                return render_upstream_chart(
-                    spec, fetcher=fetcher, client=client, customized=customized, again=again, say=notes.append
-                )
+                say = notes.append
+                return render_upstream_chart(spec, fetcher=fetcher, client=client, customized=customized, again=again, say=say)
 
             live = self._with_closed_namespaces(client)
             live = replace(live, cluster=with_proxy_off(live.cluster, self.addon.namespace, self.name, client))
@@ -216,11 +215,7 @@ class SelectedAddon:
             if self.name == DNS_CACHE:
                 live = replace(live, cluster=without_unknown_redirect_policy(live.cluster, client, notes))
             if fetcher.replaced and (self.addon.secrets() or self.name == UI):
-                from sloth.addon_manager.live_secrets import read_rendered_secrets  # only an environment loads it
-
-                render_with = partial(live.objects, delivery, key=key, secrets=True)
-                present = read_rendered_secrets(self.name, lambda reveal: render_with(reveal=reveal), fetcher.replaced, client)
-                fetcher.offer_present(self.spec, present)
+                live._offer_present_secrets(delivery, key, fetcher, client)
             reveal = partial(fetcher.secret, self.spec)
             found = live.objects(delivery, key=key, secrets=True, chart=chart, reveal=reveal)
             if self.name == "garage":
@@ -231,9 +226,8 @@ class SelectedAddon:
                 return found
             from sloth.addon_manager.velero_password import with_repository_password
 
-            return with_repository_password(
-                found, self._reveal_secret_value("secretKey", reveal), key, client, warn=warnings.append, losses=losses
-            )
+            secret_key = self._reveal_secret_value("secretKey", reveal)
+            return with_repository_password(found, secret_key, key, client, warn=warnings.append, losses=losses)
 
         return Installation(
             name=self.name,
@@ -250,6 +244,14 @@ class SelectedAddon:
             key="" if customized else key,
             confidential=self._is_confidential(),
         )
+
+    def _offer_present_secrets(self, delivery: Delivery, key: str, fetcher: Fetcher, client: Client) -> None:
+        """Give `fetcher` the values that the addon's secrets already have in the cluster."""
+        from sloth.addon_manager.live_secrets import read_rendered_secrets  # only an environment loads it
+
+        render_with = partial(self.objects, delivery, key=key, secrets=True)
+        present = read_rendered_secrets(self.name, lambda reveal: render_with(reveal=reveal), fetcher.replaced, client)
+        fetcher.offer_present(self.spec, present)
 
     def _is_confidential(self) -> bool:
         has_secret_values = any(map(self.spec.values.get, self.addon.secrets()))

@@ -78,6 +78,7 @@ from sloth.applications.revision_marker import (
     convert_legacy_marker,
     encode_build,
     get_marker_name,
+    hide_configuration,
     read_build,
     read_configuration,
     read_deployed_image,
@@ -125,9 +126,8 @@ class TemplateAddon(ExternalAddon):
         self._objects = self._postpone_new_defaults(self._objects, written)
         self._templates = avoid_server_restart(self._objects, live_server)
         self._wait = isolation.wait
-        self._level = (
-            LevelChange(self._namespace) if isolation.is_postponed else plan_security_level(self._spec, self._templates, client)
-        )
+        is_postponed = isolation.is_postponed
+        self._level = LevelChange(self._namespace) if is_postponed else plan_security_level(self._spec, self._templates, client)
         if self._level.obstacle:
             self._warnings.append(f"the namespace {self._namespace} does not enforce the level baseline: {self._level.obstacle}")
         self._configuration = self._build_configuration(written)
@@ -139,9 +139,8 @@ class TemplateAddon(ExternalAddon):
         self._web = find_web_deployment(self._name, self._unpinned)
         self._image = get_container(self._web)["image"] if self._web else ""
         if self._web:
-            self._deployed = convert_legacy_marker(
-                self._deployed, self._live_web, self._digest_objects(self._pin_images(Build()))
-            )
+            digests = self._digest_objects(self._pin_images(Build()))
+            self._deployed = convert_legacy_marker(self._deployed, self._live_web, digests)
         build = read_build(self._deployed, self._image) if self._web else Build()
         self._is_inspected = False
         self._must_pull = build is None or self._spec.pulls_again or self._needs_volume_inspection(build)
@@ -203,9 +202,8 @@ class TemplateAddon(ExternalAddon):
         if not (self._web and (build.has_shell or build.folders)):
             return
         if not may_share_volume(self._spec.values, self._live_web):
-            self._refuse_unpersisted_volumes(
-                build, "The site has several replicas.", "If the replicas can share the files", "shared: true"
-            )
+            reason = "The site has several replicas."
+            self._refuse_unpersisted_volumes(build, reason, "If the replicas can share the files", "shared: true")
             return
         declared = build.folders
         if declared is None and self._live_web:  # a marker of 0.5.0 lacks them
@@ -235,9 +233,8 @@ class TemplateAddon(ExternalAddon):
         If the site already discards the VOLUME, only files written there stop the deploy.
         """
         folders = list_newly_unpersisted(self._web, build.folders or (), self._client) if self._web else []
-        refuse_unpersisted_volumes(
-            self._name, folders, reason, f"{condition}, write {suggest_volume(self._spec.values, folders, setting)}."
-        )
+        advice = f"{condition}, write {suggest_volume(self._spec.values, folders, setting)}."
+        refuse_unpersisted_volumes(self._name, folders, reason, advice)
 
     def _needs_volume_inspection(self, build: Build) -> bool:
         """Return whether an edit replaces pods whose image has not been inspected for VOLUMEs yet."""
@@ -297,12 +294,9 @@ class TemplateAddon(ExternalAddon):
         """Return whether the proposed changes need a deploy in stages."""
         is_edited = without_configuration(self._marker["data"]) != without_configuration(self._deployed)
         is_edited = is_edited or bool(self._journal.unfinished) or any(map(replaces_pods, list_running_deployments(proposal)))
-        return (
-            is_edited
-            or bool(self._list_pending_pulls())
-            or self._creates_empty_storage(proposal)
-            or self._needs_migration(proposal)
-        )
+        if is_edited or self._list_pending_pulls():
+            return True
+        return self._creates_empty_storage(proposal) or self._needs_migration(proposal)
 
     def _list_pending_pulls(self) -> list[str]:
         """List the workloads whose image a node must pull before anything changes."""
@@ -336,9 +330,8 @@ class TemplateAddon(ExternalAddon):
 
         A change to only a worker needs no stop, because the worker runs the same image as the other pods.
         """
-        is_replaced = any(
-            replaces_pods(change) for change in list_running_deployments(proposal) if change.entry.name == self._name
-        )
+        running = list_running_deployments(proposal)
+        is_replaced = any(replaces_pods(change) for change in running if change.entry.name == self._name)
         is_new_image = self._must_pull or self._marker["data"].get("imageID", "") != self._deployed.get("imageID", "")
         return has_recreate_strategy(self._objects) and (is_replaced or is_new_image or self._needs_migration(proposal))
 
@@ -366,14 +359,13 @@ class TemplateAddon(ExternalAddon):
 
     def _describe(self, proposal: Proposal) -> list[ObjectChange]:
         changes = [
-            replace(change, fields=tuple(map(_hide_configuration, change.fields))) for change in super()._describe(proposal)
+            replace(change, fields=tuple(map(hide_configuration, change.fields))) for change in super()._describe(proposal)
         ]
         changes += self._level.describe()
         changes += self._bucket.describe() if self._bucket else []
         if self._journal.unfinished:
-            changes.append(
-                ObjectChange(action="change", kind="ConfigMap", namespace=self._namespace, name=get_journal_name(self._name))
-            )
+            name = get_journal_name(self._name)
+            changes.append(ObjectChange(action="change", kind="ConfigMap", namespace=self._namespace, name=name))
         if self._lacks_password():
             changes.append(ObjectChange(action="create", kind="Secret", namespace=self._namespace, name=self._database))
         for name in map(get_pull_job_name, self._list_pending_pulls()):
@@ -458,9 +450,3 @@ class TemplateAddon(ExternalAddon):
         finally:
             self.failure, self.is_rolled_back = switch.failure, switch.is_rolled_back
         return entries
-
-
-def _hide_configuration(field: tuple[str, str, str]) -> tuple[str, str, str]:
-    """Leave out the long text of the stored configuration, which only repeats the other changes of a plan."""
-    path, before, after = field
-    return (path, before and "…", after and "…") if path == f"data.{CONFIGURATION}" else field

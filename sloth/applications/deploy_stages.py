@@ -55,6 +55,6 @@ class Stages:
 
 def _is_plain_update(change: Change, proposal: Proposal) -> bool:
     is_member = any(each.key == change.entry.key for each in proposal.plan.before)
-    # A change of the strategy may need an object that differs from the rendered one (`plan_set`).
+    # A change of the strategy may need an object that differs from the rendered one (`plan_apply_set`).
     keeps_strategy = (change.result or {}).get("spec", {}).get("strategy") == (change.live or {}).get("spec", {}).get("strategy")
     return (change.action, change.entry.kind) == ("change", "Deployment") and is_member and keeps_strategy and not change.handover

@@ -103,7 +103,10 @@ def _has_only_own_workloads(app: Application, configuration: Configuration) -> b
 
 
 class ImageChange:
-    """A deploy or rollback of only the image. Create it with `begin_image_change`. All methods raise SlothError and ManyErrors."""
+    """A deploy or rollback of only the image. Create it with `begin_image_change`.
+
+    All methods raise SlothError and ManyErrors.
+    """
 
     def __init__(self, app: Application, client: Client, say: Say) -> None:
         self._client = client

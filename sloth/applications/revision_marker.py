@@ -155,3 +155,9 @@ def find_applications(client: Client, namespace: str) -> list[Application]:
             app = replace(configuration.application, name=name, namespace=namespace)
             found.append(replace(app, image=deployed[0]) if deployed else app)
     return found
+
+
+def hide_configuration(field: tuple[str, str, str]) -> tuple[str, str, str]:
+    """Leave out the long text of the stored configuration, which only repeats the other changes of a plan."""
+    path, before, after = field
+    return (path, before and "…", after and "…") if path == f"data.{CONFIGURATION}" else field

@@ -117,7 +117,8 @@ def _format_topic(app: Verdict, topic: str, parts: Collection[str]) -> Iterator[
         yield from [_format_process(each, now) for each in chosen] or [f"No {' or '.join(parts) or 'part'} found in {app.name}."]
     if is_all or topic == "backups":
         for claim, taken in app.backups.items():
-            yield f"Last backup of the volume {claim}: {f'{format_duration(time.time() - taken)} ago' if taken else 'none is known'}"
+            last = f"{format_duration(time.time() - taken)} ago" if taken else "none is known"
+            yield f"Last backup of the volume {claim}: {last}"
         if not app.backups and not is_all:
             yield f"No backup of a volume of {app.name} is known." if app.at else f"The backups of {app.name} were not checked."
 

@@ -30,7 +30,7 @@ class OneTimeKey:
 
 
 def make_one_time_key(head: bytes, key: Secret) -> OneTimeKey:
-    """Create a key that decrypts only the file that begins with `head`. Raises NotSealed."""
+    """Create a key that decrypts only the file that begins with `head`. Raises DecryptionError."""
     from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
     from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
@@ -54,7 +54,7 @@ def make_key_pair() -> tuple[str, Secret]:
 
 
 def decrypt_header(head: bytes, key: Secret) -> tuple[bytes, bytes]:
-    """Return the header with which `head` begins, and the file's key. Raises NotSealed."""
+    """Return the header with which `head` begins, and the file's key. Raises DecryptionError."""
     from cryptography.hazmat.primitives.asymmetric.padding import MGF1, OAEP
     from cryptography.hazmat.primitives.hashes import SHA256
 

@@ -85,7 +85,7 @@ def find_archive_start(head: bytes) -> int | None:
 
 
 def decrypt(source: BinaryIO, key: Secret) -> Iterator[bytes]:
-    """Yield the decrypted data. The last chunk comes only if the authentication tag is valid. Raises NotSealed.
+    """Yield the decrypted data. The last chunk comes only if the authentication tag is valid. Raises DecryptionError.
 
     Use nothing before the iteration has ended: the tag at the end authenticates everything.
     """

@@ -164,7 +164,10 @@ def revoke_backup_key_steps() -> list[Step]:
 
 
 def volume_collector_steps(node: Node, kubectl: str, wanted: BackupVolumesSpec, folder: str = OWN) -> list[Step]:
-    """Let a control-plane node add volumes to the backups whose settings are in `folder`. Hooks need `workload_hold_steps` too."""
+    """Let a control-plane node add volumes to the backups whose settings are in `folder`.
+
+    Hooks need `workload_hold_steps` too.
+    """
     program = render_template(
         "copy_volumes.sh", KUBECTL=kubectl, PORT=str(VOLUMES_PORT), ADDRESS=node.mesh_address, ABSENT=quote(ABSENT)
     )

@@ -106,15 +106,12 @@ def plan_pruning(
     bases = going & find_active_full_backups(all_rows, now)
     bases |= _find_required_backups(all_rows, going - bases)
     going -= bases
-    thinned = {stored.copy.volume for stored in list_intact_volume_backups(rows) if stored.manifest.name in going}
-    relied_on = [_get_archive_file(manifest) for manifest in default if going]
-    relied_on += [file for stored in best if stored.copy.volume in thinned for file in _list_volume_files(stored)]
     return PruningPlan(
         kept=sorted(kept | bases),
         going=sorted(going),
         misdated=sorted(misdated),
         last_copies=last_copies,
-        relied_on=relied_on,
+        relied_on=_list_relied_on_files(rows, going, default, best),
         bases=sorted(bases),
         wal_bases=sorted(wal_bases),
     )
@@ -221,6 +218,15 @@ def _choose_best_volume_backups(history: Sequence[StoredVolumeBackup]) -> list[S
         if stored.copy.has_far_more_data_than(best[-1].copy):
             best.append(stored)
     return best if quiet in best else [*best, quiet]
+
+
+def _list_relied_on_files(
+    rows: Sequence[Row], going: Collection[str], default: Sequence[Manifest], best: Sequence[StoredVolumeBackup]
+) -> list[StoredFile]:
+    """List the kept files that take the place of the backups in `going`."""
+    thinned = {stored.copy.volume for stored in list_intact_volume_backups(rows) if stored.manifest.name in going}
+    archives = [_get_archive_file(manifest) for manifest in default if going]
+    return archives + [file for stored in best if stored.copy.volume in thinned for file in _list_volume_files(stored)]
 
 
 def _get_archive_file(manifest: Manifest) -> StoredFile:

@@ -66,7 +66,10 @@ class OpenedVolumeBackup:
 
 
 def list_directories_step(paths: Iterable[str], roots: Iterable[str] = ()) -> Ask:
-    """Return a step that prints the state of `paths` and the directories in `roots`. `parse_directory_listing` parses the output."""
+    """Return a step that prints the state of `paths` and the directories in `roots`.
+
+    `parse_directory_listing` parses the output.
+    """
     run = join(["sh", "-c", _read_script("list_folders.sh"), "sh", *paths, "--", *roots])
     return Ask(title="check the directories of volumes", run=run, check=False, timeout=30.0)
 
@@ -91,7 +94,10 @@ def measure_size_step(path: str) -> Ask:
 
 
 def measure_set_aside_step(path: str) -> Ask:
-    """Return a step that measures the old data that restores moved aside from `path`. `parse_set_aside_sizes` parses the output."""
+    """Return a step that measures the old data that restores moved aside from `path`.
+
+    `parse_set_aside_sizes` parses the output.
+    """
     run = f"du -sxk {quote(path.rstrip('/'))}.before-*/. 2>/dev/null || true"
     return Ask(title=f"measure the earlier data of {path}", run=run, timeout=_MEASURE_TIMEOUT)
 
@@ -132,7 +138,10 @@ def mark_restored_step(copy: VolumeCopy) -> Do:
 
 
 def check_restored_mark_step(copy: VolumeCopy) -> Ask:
-    """Return a step that prints something only if the node has both the marker of `mark_restored_step` and the volume's directory."""
+    """Return a step that prints something only if the node has both the restore marker and the volume's directory.
+
+    `mark_restored_step` writes the marker.
+    """
     run = f"test -d {quote(copy.path)} && cat {_MARKS}/{quote(copy.file)} 2>/dev/null"
     return Ask(title=f"find {copy.title}", run=run, check=False)
 

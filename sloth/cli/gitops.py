@@ -101,18 +101,12 @@ def register(app: typer.Typer) -> None:
 
         once = partial(reconcile_once, options, dry_run=dry_run, accept=accept, approved=approved, prune=prune_backups)
         if watch:
-            return Outcome(
-                "",
-                exit=reconcile_repeatedly(
-                    ReconcileThrottle(options=options, run=once), every, partial(_print_reconcile_result, options), time.sleep
-                ),
-            )
+            throttle = ReconcileThrottle(options=options, run=once)
+            return Outcome("", exit=reconcile_repeatedly(throttle, every, partial(_print_reconcile_result, options), time.sleep))
         # A dry run must not pass for the round that has applied a commit.
-        return (
-            ReconcileThrottle(options=options, run=once, saves=True)()
-            if repeated and not (dry_run or accept or approved)
-            else once()
-        )
+        if repeated and not (dry_run or accept or approved):
+            return ReconcileThrottle(options=options, run=once, saves=True)()
+        return once()
 
 
 def _print_reconcile_result(options: Options, result: Outcome | Exception) -> None:

@@ -139,8 +139,8 @@ def quota_errors(cloud: str, catalogue: Catalogue, sizes: Mapping[str, str], poo
                 ConfigError(
                     "cloud/quota",
                     (
-                        f"{cloud}'s limit of {quota.what} is {_format_number(quota.limit)}{_describe_quota_scope(quota)}: {_format_number(quota.used)} "
-                        f"in use, {_format_number(need)} more needed"
+                        f"{cloud}'s limit of {quota.what} is {_format_number(quota.limit)}{_describe_quota_scope(quota)}: "
+                        f"{_format_number(quota.used)} in use, {_format_number(need)} more needed"
                     ),
                     where=f"spec.providers.{cloud}",
                     hint=f"request a higher limit of {quota.what} from {cloud}, or lower a pool's count",

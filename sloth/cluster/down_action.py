@@ -109,9 +109,8 @@ def _delete_cluster(
         backups = describe_remaining_backups(options, spec, context.record, forget=forget_backups)
         existing = any(pool.hosts for pool in spec.pools) or bool(context.record.invitations)
         names = [lease.name for lease in context.record.leases]
-        loss = with_pending_volume_backups(
-            find_volume_loss(context, names if going or existing else [], rebuilds=False), context.record
-        )
+        loss = find_volume_loss(context, names if going or existing else [], rebuilds=False)
+        loss = with_pending_volume_backups(loss, context.record)
         of_volumes = _describe_volumes(loss, context.record)
         if not force and (going or existing):
             _guard_crossplane(context, answers=not (loss.error or made.trouble))
@@ -119,27 +118,17 @@ def _delete_cluster(
         obstacles = accounts.obstacles()
         if (going or hosts or of_volumes or (backups and forget_backups)) and not yes:
             of_hosts = [describe_node_data(context.record, names), _describe_packages(context)] if existing else []
-            more = [
-                of_volumes,
-                *of_hosts,
-                *obstacles,
-                _describe_released_addresses(accounts),
-                _describe_kept_resources(accounts),
-                backups,
-            ]
+            addresses, kept_resources = _describe_released_addresses(accounts), _describe_kept_resources(accounts)
+            more = [of_volumes, *of_hosts, *obstacles, addresses, kept_resources, backups]
             confirm_deletion(options.user, spec.name, [*going, *hosts], "\n".join(filter(None, more)))
         else:
             _announce_deletion(context, names, made, [of_volumes, *obstacles, _describe_released_addresses(accounts)])
         end_dry_run(options)  # the list serves as the plan, because a dry run cannot predict what a cloud will refuse to delete
         kubeconfig = context.record.kubeconfig
         cleaned: list[CleanedHost] = []
+        providers = tuple(cloud.name for cloud in clouds)
         flow = list_down_phases(
-            context.tools,
-            existing=existing,
-            clouds=tuple(cloud.name for cloud in clouds),
-            made=made,
-            report=accounts.update,
-            report_host=cleaned.append,
+            context.tools, existing=existing, clouds=providers, made=made, report=accounts.update, report_host=cleaned.append
         )
         _run_deletion(context, flow, loss.volumes)
         rest = [*_list_remaining_resources(accounts), *context.dns_records()]

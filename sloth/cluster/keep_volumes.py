@@ -1,6 +1,6 @@
 """Backs up the volumes of drained nodes for `nodes replace --keep-volumes`.
 
-The `KeptVolumes` phase restores the backups on the new nodes.
+The `RestoreKeptVolumes` phase restores the backups on the new nodes.
 """
 
 from __future__ import annotations

@@ -56,10 +56,8 @@ def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]], silent: Cont
     count = pluralize(sum(row["node"] not in silent for row in nodes), "node")
     gone = sorted(changed - {row["node"] for row in nodes})
     news = escape_markdown(", ".join(filter(None, (format_short_list(sorted(changed), "nodes"), *addons)))) or "nothing"
-    lines = [
-        f"{count} Ready, Kubernetes {escape_markdown(data['kubernetes'])}, API {format_inline_code(data['api'])}. Changed: {news}.",
-        "",
-    ]
+    version, api = escape_markdown(data["kubernetes"]), format_inline_code(data["api"])
+    lines = [f"{count} Ready, Kubernetes {version}, API {api}. Changed: {news}.", ""]
     if gone:
         lines += [f"Removed: {escape_markdown(format_short_list(gone, 'nodes'))}.", ""]
     rows = [(*(escape_markdown(str(value)) for value in row.values()), "yes" if row["node"] in changed else "") for row in nodes]
@@ -106,10 +104,8 @@ def failure_lines(error: SlothError | ManyErrors, log_path: str = "") -> list[st
         lines += [f"**{escape_markdown(each.summary)}**{where}", ""]
         evidence = redact(each.detail).strip("\n").splitlines()[-_MAX_DETAIL_LINES:]
         lines += [*format_code_block(evidence), ""] if evidence else []
-        lines += [
-            f"Next: {format_inline_code(each.hint)} · {format_inline_code(each.code)}, see {format_inline_code(f'sloth explain {each.code}')}",
-            "",
-        ]
+        explain = format_inline_code(f"sloth explain {each.code}")
+        lines += [f"Next: {format_inline_code(each.hint)} · {format_inline_code(each.code)}, see {explain}", ""]
     if len(failures) > _MAX_FAILURES:
         lines += [f"… and {len(failures) - _MAX_FAILURES} more.", ""]
     return [*lines, f"Full log: {format_inline_code(log_path)}"] if log_path else lines

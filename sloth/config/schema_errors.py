@@ -135,7 +135,8 @@ def _explain_unknown_keys(fault: Fault, places: PositionIndex) -> Iterator[Findi
             "config/unknown-key",
             f"`{format_value(name)}` is not a field of {_describe_parent(fault.path)}",
             where=str(mark),
-            detail=f"value: {_format_masked_value(path, fault.value[name])}\nrule: known fields are {format_choices(sorted(known))}",
+            detail=f"value: {_format_masked_value(path, fault.value[name])}\n"
+            f"rule: known fields are {format_choices(sorted(known))}",
             hint=f"did you mean `{meant}`?" if meant else _advise_removal(path),
         )
         yield Finding(path=path, problem=problem, mark=mark, depends=((*fault.path, meant),) if meant else ())

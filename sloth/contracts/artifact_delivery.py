@@ -54,7 +54,8 @@ def _build_binary_steps(artifact: Artifact, delivery: Delivery, baked: bool) -> 
     folder = quote(str(PurePosixPath(path).parent))
     install = f'chmod 755 "$part" && sync "$part" && mv -fT "$part" {quote(path)} && {remember}'
     known = f"if {_render_checksum_test(artifact, quote(path))}; then {remember}; exit; fi"
-    text = f"mkdir -p {FOLDER} {folder} || exit\n{known}\npart={quote(path)}.part-$$\n{_render_download_script(artifact, delivery)}\n{install}"
+    download = _render_download_script(artifact, delivery)
+    text = f"mkdir -p {FOLDER} {folder} || exit\n{known}\npart={quote(path)}.part-$$\n{download}\n{install}"
     return [replace(_build_install_step(f"install {path}", text, have, artifact), installs=path)]
 
 
@@ -129,7 +130,8 @@ def _render_download_script(artifact: Artifact, delivery: Delivery) -> str:
         "trap 'rm -f \"$part\"' EXIT\n"
         f'curl -fsS --connect-timeout 10 --speed-limit 1024 --speed-time 30 --retry 2 -o "$part" {url} || {{ code=$?\n'
         f"[ $code = 22 ] && {missing} || {unreachable}; exit 66; }}\n"
-        f"{_render_checksum_test(artifact, _PART)} || {{ {_render_error_echo('artifacts/digest-mismatch', artifact, _NOT_PINNED)}; exit 66; }}"
+        f"{_render_checksum_test(artifact, _PART)} || "
+        f"{{ {_render_error_echo('artifacts/digest-mismatch', artifact, _NOT_PINNED)}; exit 66; }}"
     )
 
 

@@ -1,4 +1,7 @@
-"""Runs phases in order. Each request (`PhaseRequest`) that a phase yields is executed with the adapters, and its result is sent back."""
+"""Runs phases in order.
+
+Each request (`PhaseRequest`) that a phase yields is executed with the adapters, and its result is sent back.
+"""
 
 from __future__ import annotations
 

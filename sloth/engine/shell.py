@@ -1,7 +1,7 @@
 """Converts steps to a shell script, and parses the script's output into results.
 
-`render_batch` returns the script. A transport sends the script to a root shell (`sh -s`) on stdin, so that nothing appears in process
-arguments. `parse_batch_output` reads the results from the shell's output. The script has three fixed parts:
+`render_batch` returns the script. A transport sends the script to a root shell (`sh -s`) on stdin, so that nothing appears in
+process arguments. `parse_batch_output` reads the results from the shell's output. The script has three fixed parts:
 
 - `batch.sh` runs the steps in their own session, enforces timeouts, and sends all output at the end.
 - `progress.sh` decides whether a step is making progress and should get more time.
@@ -132,7 +132,7 @@ def build_put_check(step: Put) -> Ask:
 def parse_batch_output(steps: Sequence[Step], stdout: bytes) -> list[Result]:
     """Parse the shell's output into a `Result` for each started step, with any failed step last.
 
-    Raises Truncated if the output is incomplete.
+    Raises TruncatedOutput if the output is incomplete.
     """
     head = _HEAD.search(stdout)
     if head is None:

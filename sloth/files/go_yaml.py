@@ -46,7 +46,7 @@ _SURROGATE_ESCAPE = re.compile(r"\\u[dD][89a-fA-F]")
 def parse_documents(text: str, budget: Budget | None = None) -> Iterator[tuple[Any, Any]]:
     """Yield the value and the node of each non-empty document. The node is None for JSON that is not valid YAML.
 
-    `budget`: shared by texts whose limits count together. Raises NotReadable.
+    `budget`: shared by texts whose limits count together. Raises UnreadableYaml.
     """
     budget, at, mark = budget or Budget(), 0, Mark(0, 0)
     if text.startswith("{", _skip_whitespace(text, 0)):
@@ -139,7 +139,7 @@ class NodeConverter:
         self._made: dict[int, Any] = {}
 
     def of(self, node: Any) -> Any:
-        """The value of a node. Raises NotReadable."""
+        """The value of a node. Raises UnreadableYaml."""
         if node.id == "scalar":
             return self.word(node)
         if id(node) not in self._made:
@@ -148,14 +148,14 @@ class NodeConverter:
         return self._made[id(node)]
 
     def word(self, node: Any) -> Any:
-        """Return the value of a scalar node. Raises NotReadable."""
+        """Return the value of a scalar node. Raises UnreadableYaml."""
         found = _parse_scalar(node)
         if isinstance(found, float) and not math.isfinite(found):
             raise _build_node_error(node, "JSON has no such number; put it in quotes")
         return _normalize_number(found)
 
     def below(self, name: str, node: Any) -> Any:
-        """Return the value of `node`, which is stored under the key `name` of a mapping. Raises NotReadable."""
+        """Return the value of `node`, which is stored under the key `name` of a mapping. Raises UnreadableYaml."""
         return self.of(node)
 
     def _mapping(self, node: Any) -> dict[str, Any]:
@@ -183,7 +183,7 @@ def _build_node_error(node: Any, why: str) -> UnreadableYaml:
 
 
 def _parse_scalar(node: Any) -> Any:
-    """Resolve a scalar node like Go's YAML reader, to None, a bool, an int, a float or a str. Raises NotReadable."""
+    """Resolve a scalar node like Go's YAML reader, to None, a bool, an int, a float or a str. Raises UnreadableYaml."""
     text, kind = str(node.value), node.tag.removeprefix(TAG)
     if kind == "binary":
         try:
@@ -234,7 +234,7 @@ def _normalize_number(value: Any) -> Any:
 
 
 def _parse_key(node: Any) -> str:
-    """Convert a mapping key to a string, because JSON has only string keys. Raises NotReadable."""
+    """Convert a mapping key to a string, because JSON has only string keys. Raises UnreadableYaml."""
     found = _parse_scalar(node) if node.id == "scalar" else None
     if found is None or (isinstance(found, int) and found >= 2**63):
         template = "`{{`: a template that nothing has filled in, or a text that needs quotes"

@@ -119,7 +119,7 @@ class _Open(Struct):
 
 
 def decode_yaml_bytes(text: bytes, errors: str = "strict") -> str:
-    """Return the text of a file in UTF-8 or UTF-16. Raises NotReadable."""
+    """Return the text of a file in UTF-8 or UTF-16. Raises UnreadableYaml."""
     from sloth.files.encoding import decode_file  # imports PyYAML
 
     try:
@@ -131,7 +131,7 @@ def decode_yaml_bytes(text: bytes, errors: str = "strict") -> str:
 
 
 def compose_documents(text: str, budget: Budget | None = None) -> Iterator[Node]:
-    """Yield the root node of each YAML document in `text`. Raises NotReadable."""
+    """Yield the root node of each YAML document in `text`. Raises UnreadableYaml."""
     import yaml
 
     try:
@@ -143,7 +143,7 @@ def compose_documents(text: str, budget: Budget | None = None) -> Iterator[Node]
 
 
 def _explain_parser_error(error: Exception, text: str) -> UnreadableYaml:
-    """Convert a parser error to NotReadable with sloth's own wording, because the parser's message may quote the line."""
+    """Convert a parser error to UnreadableYaml with sloth's own wording, because the parser's message may quote the line."""
     from sloth.files.yaml_mistakes import explain_pasted_text
 
     mark = getattr(error, "problem_mark", None) or getattr(error, "context_mark", None)
@@ -173,7 +173,7 @@ class Composer:
         self._extents: dict[Node, _Extent | None] = {}  # of nodes with an anchor; None until their end
 
     def compose(self, text: str) -> Iterator[Node]:
-        """Yield the root of each document. Raises NotReadable, and PyYAML's errors."""
+        """Yield the root of each document. Raises UnreadableYaml, and PyYAML's errors."""
         import yaml
 
         handlers = {

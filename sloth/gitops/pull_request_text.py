@@ -18,7 +18,8 @@ def render_body(cluster: str, base: str, sections: Sequence[tuple[str, Sequence[
     """Render the body of a pull request. Sections without lines are omitted."""
     lines = [
         BEGIN,
-        f"The plan for {format_inline_code(cluster)}, compared with the running cluster. `sloth reconcile` applies it from {format_inline_code(base)}.",
+        f"The plan for {format_inline_code(cluster)}, compared with the running cluster. "
+        f"`sloth reconcile` applies it from {format_inline_code(base)}.",
     ]
     for title, rows in sections:
         lines += ["", f"### {title}", "", *format_code_block(_truncate_rows(rows))] if rows else []

@@ -212,7 +212,10 @@ def _check_workload(view: View, workload: Workload) -> Iterator[Finding]:
 
 
 def list_unready_namespaces(answer: str) -> list[str]:
-    """List the namespaces, except kube-system, where a workload lacks ready pods. `answer` is the output of `build_addons_query`."""
+    """List the namespaces, except kube-system, where a workload lacks ready pods.
+
+    `answer` is the output of `build_addons_query`.
+    """
     workloads = _read_workloads([line.split("\t") for line in answer.splitlines()])
     return sorted({each.namespace for each in workloads if int(each.ready or 0) < int(each.wanted or 0)} - {NAMESPACE})
 

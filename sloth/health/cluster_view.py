@@ -98,7 +98,7 @@ class Managed:
     support_term: str
     is_support_ending: bool
     api_error: SlothError | None = None
-    addon_rows: Sequence[list[str]] | None = None  # as `addons.ask_for_addons` prints them
+    addon_rows: Sequence[list[str]] | None = None  # as `addons.build_addons_query` prints them
     system_objects: Sequence[Mapping[str, Any]] | None = None  # of `system.KINDS`
     balancers: Sequence[dict[str, Any]] = ()  # Services of type LoadBalancer
     balancer_events: Sequence[dict[str, Any]] = ()

@@ -62,8 +62,10 @@ CLAIMS_PROBE = rf"""[ ! -e {COPY_VOLUMES} ] || {{
 }} 2>/dev/null | awk '{_NEWEST} $1 == "claim" {{ printf "backup.claim.%s=%.0f\n", $3, newest[$2] }}'
 """
 # Prints `backup.due=UNIX SECONDS` if the node has a schedule.
-DUE_PROBE = f"""awk -v now=$(($(date +%s) - {GRACE_SECONDS})) -v missed={MISSED_RUNS} '{render_template("due.awk")}' {UNITS}/{UNIT}.timer 2>/dev/null
-"""
+DUE_PROBE = (
+    f"awk -v now=$(($(date +%s) - {GRACE_SECONDS})) -v missed={MISSED_RUNS} '{render_template('due.awk')}' "
+    f"{UNITS}/{UNIT}.timer 2>/dev/null\n"
+)
 PROBE = gauges.PROBE + BACKUP_PROBE
 
 

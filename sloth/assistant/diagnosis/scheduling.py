@@ -118,7 +118,8 @@ def _explain_scheduler_message(case: Case, message: str, nodes: Sequence[Object]
         asked = sum_resource(case.spec, "requests", resource)
         largest = max((parse_quantity(part(part(each, "status"), "allocatable").get(resource)) for each in nodes), default=asked)
         if asked > largest:
-            summary = f"it requests {_format_quantity(resource, asked)} of {resource}; the largest node has {_format_quantity(resource, largest)}"
+            requested, available = _format_quantity(resource, asked), _format_quantity(resource, largest)
+            summary = f"it requests {requested} of {resource}; the largest node has {available}"
             advice, guess = "Lower the request, or add a node that has so much.", _guess_unit_typo(case, resource, largest)
             return case.conclude("request-too-large", summary, evidence, guess=guess, advice=advice)
     if not short:

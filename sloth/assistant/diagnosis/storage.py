@@ -60,16 +60,12 @@ async def _examine_pending(reader: Reader, claim: Object, volumes: Sequence[Obje
     if classes is not None and not own and not _needs_static_volume(claim, volumes or ()):
         cause = _explain_missing_class(claim, name, classes)
         if volumes is None:
-            cause = replace(
-                cause, fix=None, guess="", advice="Ask an administrator whether a PersistentVolume has its data already."
-            )
+            advice = "Ask an administrator whether a PersistentVolume has its data already."
+            cause = replace(cause, fix=None, guess="", advice=advice)
         return [cause]
     if failed := next((each for each in events if each.get("reason") == "ProvisioningFailed"), None):
-        return [
-            build_cause(
-                claim, "provisioning-failed", "its volume cannot be created", create_evidence("event", text(failed, "message"))
-            )
-        ]
+        failure = create_evidence("event", text(failed, "message"))
+        return [build_cause(claim, "provisioning-failed", "its volume cannot be created", failure)]
     provisioner = text(own, "provisioner")
     selected = "volume.kubernetes.io/selected-node" in part(claim["metadata"], "annotations")
     waits = own.get("volumeBindingMode") == "WaitForFirstConsumer" or (
@@ -95,15 +91,8 @@ async def _examine_pending(reader: Reader, claim: Object, volumes: Sequence[Obje
             "no free PersistentVolume has its class, size and access mode",
             "fault" if age > SETTLING_SECONDS else "passing",
         )
-        return [
-            build_cause(
-                claim,
-                "no-matching-volume",
-                summary,
-                (*evidence, *create_evidence("status", *map(describe_volume, free[:4]))),
-                weight=weight,
-            )
-        ]
+        evidence += create_evidence("status", *map(describe_volume, free[:4]))
+        return [build_cause(claim, "no-matching-volume", summary, evidence, weight=weight)]
     begun = any(each.get("reason") == "Provisioning" for each in events)
     asked = [each.get("firstTimestamp") for each in events if each.get("reason") == "ExternalProvisioning"]
     late = min([age, *map(reader.measure_age, asked)]) > (_PROVISIONING if begun else SETTLING_SECONDS)

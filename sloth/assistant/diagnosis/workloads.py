@@ -187,10 +187,9 @@ async def examine_cron_job(reader: Reader, item: Object) -> list[Cause]:
     causes = [cause for job in (*active[-1:], *ended[-1:]) for cause in await examine_job(reader, job)]
     is_explained = any(each.weight == "fault" or each.code == "job-sidecar" for each in causes)
     if not is_explained and (seconds := measure_hung_run_age(item, jobs, reader.now)):
-        summary = f"its Job {active[-1]['metadata']['name']} has not ended for {format_duration(seconds)}, so the later runs were skipped"
-        advice = (
-            f"To end that run: `sloth kube delete job {active[-1]['metadata']['name']} --namespace {to_target(item).namespace}`"
-        )
+        hung_job = active[-1]["metadata"]["name"]
+        summary = f"its Job {hung_job} has not ended for {format_duration(seconds)}, so the later runs were skipped"
+        advice = f"To end that run: `sloth kube delete job {hung_job} --namespace {to_target(item).namespace}`"
         return [build_cause(item, "job-still-running", summary, advice=advice, severity=Severity.WARNING)]
     if any(each.weight == "fault" for each in causes) or not reader.is_thorough:
         return causes

@@ -114,7 +114,8 @@ def _suggest_resource_requests(
     }
     change = PatchObject(**key._asdict(), patch={"spec": {"template": {"spec": fields}}})
     lines = [
-        f"{x.container}: {x.resource} from {_format_quantity(x.before, x.resource)} to {_format_quantity(x.after, x.resource)}; {x.why}"
+        f"{x.container}: {x.resource} from {_format_quantity(x.before, x.resource)} "
+        f"to {_format_quantity(x.after, x.resource)}; {x.why}"
         for x in sizes
     ]
     if any(each.status.get("qosClass") == "Guaranteed" for each in pods) and not all(each.limit for each in sizes):

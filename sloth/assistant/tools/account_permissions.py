@@ -25,7 +25,8 @@ async def check_account_permission(scope: Scope, account: str, verb: str, kind: 
     status = await review_permission(
         scope.client, home, name, Permission(verb, resource.group, f"{resource.plural}/{subresource}", review_namespace)
     )
-    verdict = f"{home}/{name} {'may' if status.get('allowed') else 'may not'} {verb} {kind} in {review_namespace or 'the whole cluster'}."
+    may = "may" if status.get("allowed") else "may not"
+    verdict = f"{home}/{name} {may} {verb} {kind} in {review_namespace or 'the whole cluster'}."
     lines = [verdict, status.get("reason"), status.get("evaluationError")]
     return Answer(
         kind="access", text="\n".join(map(format_cell, filter(None, lines))), data={"allowed": bool(status.get("allowed"))}

@@ -66,7 +66,8 @@ class _KeepNode:
         return cluster
 
     def _annotate(self, client: Client, _say: object) -> bool:
-        # Clear the `KEEP_REASON_ANNOTATION` annotation, so that sloth's autoscaler treats the protection as set by the user and never removes it.
+        # Clear the `KEEP_REASON_ANNOTATION` annotation, so that sloth's autoscaler treats the protection as set by the user
+        # and never removes it.
         client.patch(
             "nodes", self.name, {"metadata": {"annotations": {SCALE_DOWN_DISABLED: "true", KEEP_REASON_ANNOTATION: None}}}
         )

@@ -184,7 +184,8 @@ class Copies:
         newest = self._choose_newest_backup(volume, unreadable)
         if replayed.taken >= newest.taken:
             return replayed
-        note = f"the WAL archive of {volume.title} ends at {format_timestamp(replayed.taken)}, so the newer backup is used without WAL"
+        end = format_timestamp(replayed.taken)
+        note = f"the WAL archive of {volume.title} ends at {end}, so the newer backup is used without WAL"
         return replace(newest, notes=(*newest.notes, note))
 
     def _choose_base_and_wal(self, volume: Volume, unreadable: Sequence[tuple[str, str]], target: float) -> BackupChoice:

@@ -117,7 +117,10 @@ def _split_settings(workload: Object) -> tuple[Object, dict[str, Map], dict[Reso
 
 
 def list_new_values(request: Request) -> Iterator[tuple[str, str, str, str | None]]:
-    """Yield the worker, the variable or else the resource, and the new value of each setting that `build_configure_operation` wrote."""
+    """Yield the worker, the variable or else the resource, and the new value of each setting of the request.
+
+    `build_configure_operation` writes these settings.
+    """
     settings = (setting.partition("=")[::2] for setting in request.values.settings)
     for key, text in (*settings, *((key, None) for key in request.values.removals)):
         found = _KEY.fullmatch(key)

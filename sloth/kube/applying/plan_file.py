@@ -209,7 +209,8 @@ def _describe_plan_drift(saved: SavedPlan, plan: Plan) -> Iterator[str]:
             yield f"{named}: planned to {was.action}, now {now.action}{_describe_field_drift(was, now)}"
         elif was.mark != now.mark:
             gone = was.entry.uid != now.entry.uid and "it is another object of that name now"
-            yield f"{named}: {gone or _describe_field_drift(was, now).lstrip(': ') or 'a value that is not shown is another one now'}"
+            drift = gone or _describe_field_drift(was, now).lstrip(": ") or "a value that is not shown is another one now"
+            yield f"{named}: {drift}"
         else:
             yield from (f"{named}: the plan does not say that {loss.text}" for loss in _list_new_losses(was, now))
 

@@ -140,7 +140,8 @@ def _has_type_when_unquoted(text: str, types: list[str]) -> bool:
 def _find_constraint_violations(value: Any, schema: Mapping[str, Any]) -> Iterator[str]:
     """Yield a message for each schema constraint that the value violates. The value is not quoted: it may be a Secret's."""
     if schema.get("enum") and value not in schema["enum"]:
-        yield f"it must be one of {', '.join(str(each) for each in schema['enum'])}{suggest_close_match(str(value), map(str, schema['enum']))}"
+        choices = ", ".join(str(each) for each in schema["enum"])
+        yield f"it must be one of {choices}{suggest_close_match(str(value), map(str, schema['enum']))}"
     number = _TYPES["number"](value)
     if number and "minimum" in schema and value < schema["minimum"]:
         yield f"it must be at least {schema['minimum']}"

@@ -2,8 +2,8 @@
 
     losses = client.run(find_losses("delete", live))
 
-The rules do no I/O themselves. They are written as calls (see `sloth.kube.generator_calls`), so both the sync and the async client can run
-them.
+The rules do no I/O themselves. They are written as calls (see `sloth.kube.generator_calls`), so both the sync and the async
+client can run them.
 """
 
 from sloth.kube.losses.find import find_all_losses, find_losses

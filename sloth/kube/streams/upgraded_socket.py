@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from sloth.kube.http_sync import Upgraded
 
-CHUNK = 64 * 1024  # bytes at a time; why not more: `channels.FRAME`
+CHUNK = 64 * 1024  # bytes at a time; why not more: `channels.FRAME_SIZE`
 _WOULD_BLOCK_ERRORS = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _KEEPALIVE_OPTIONS = (
     ("TCP_KEEPIDLE", 15),

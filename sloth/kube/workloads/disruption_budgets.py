@@ -31,7 +31,8 @@ class BlockedPod:
     @property
     def line(self) -> str:
         """The pod, its owner and the reason as one line for an error's detail."""
-        return f"{format_object_key(self.pod)} ({self.owner or 'of nobody'}): {'; '.join(map(_describe_budget, self.budgets)) or self.why}"
+        reason = "; ".join(map(_describe_budget, self.budgets)) or self.why
+        return f"{format_object_key(self.pod)} ({self.owner or 'of nobody'}): {reason}"
 
 
 def select_pods_to_delete(
