@@ -161,9 +161,8 @@ class TemplateAddon(ExternalAddon):
             ("deployments", entry.name),
             ("persistentvolumeclaims", f"{entry.name}-data"),
         ]
-        marker, journal, self._live_web, self._claim = client.look_up(
-            [(client.resource(kind), self._namespace, name) for kind, name in names]
-        )
+        wanted = [(client.resource(kind), self._namespace, name) for kind, name in names]
+        marker, journal, self._live_web, self._claim = client.look_up(wanted)
         self._deployed = (marker or {}).get("data") or {}
         self._journal = parse_journal(journal if self._live_web else None)
         warn = self._warnings.append
@@ -358,9 +357,8 @@ class TemplateAddon(ExternalAddon):
         return super()._propose(say, hooks_pending=hooks_pending)
 
     def _describe(self, proposal: Proposal) -> list[ObjectChange]:
-        changes = [
-            replace(change, fields=tuple(map(hide_configuration, change.fields))) for change in super()._describe(proposal)
-        ]
+        described = super()._describe(proposal)
+        changes = [replace(change, fields=tuple(map(hide_configuration, change.fields))) for change in described]
         changes += self._level.describe()
         changes += self._bucket.describe() if self._bucket else []
         if self._journal.unfinished:

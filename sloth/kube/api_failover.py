@@ -38,7 +38,7 @@ class FailoverRoute:
         self._hosts, self._port = list(hosts), port
 
     def __repr__(self) -> str:
-        return f"FailoverRoute({sorted(self._hosts)}, {self._port})"  # part of `Connection.key`
+        return f"AnyServer({sorted(self._hosts)}, {self._port})"  # part of `Connection.key`
 
     def dial(self, seconds: float) -> socket.socket:
         """Open a connection. Raises the OSError of the last host."""
