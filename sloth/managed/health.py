@@ -126,7 +126,7 @@ def _list_balancers(client: Client, _say: object) -> tuple[list[dict[str, Any]],
 
 
 def _list_addon_workloads(client: Client, _say: object) -> list[list[str]]:
-    """List the addons' workloads as rows, in the format that `addons.ask_for_addons` prints."""
+    """List the addons' workloads as rows, in the format that `addons.build_addons_query` prints."""
     rows = []
     for kind in addons.KINDS.split(","):
         for item in client.list(kind, "*", labels=addons.LABEL):

@@ -29,8 +29,14 @@ def render_guest_table(node: Node, cluster: Cluster, links: Sequence[Link]) -> s
     services = IPv4Network(cluster.spec.network.services)
     transit = transit_range(cluster.spec.name, cluster.spec.network.services)
     # Without state, and outside of connection tracking: kube-proxy needs the connection's one translation for itself.
-    inward = f"iifname {dev} ip saddr {_MATCH_ODD_TRANSIT} ip daddr {transit} ip daddr set ip daddr & {transit.hostmask} | {services[0]}"
-    outward = f"oifname {dev} ip daddr {_MATCH_ODD_TRANSIT} ip saddr {services} ip saddr set ip saddr & {transit.hostmask} | {transit[0]}"
+    inward = (
+        f"iifname {dev} ip saddr {_MATCH_ODD_TRANSIT} ip daddr {transit} "
+        f"ip daddr set ip daddr & {transit.hostmask} | {services[0]}"
+    )
+    outward = (
+        f"oifname {dev} ip daddr {_MATCH_ODD_TRANSIT} ip saddr {services} "
+        f"ip saddr set ip saddr & {transit.hostmask} | {transit[0]}"
+    )
     own = transit_pair(cluster.spec.name, node.name)[0]
     to_alias = "dnat to ip daddr map @aliases"
     # An alias without a Service, or a pod of a node that is not linked yet: they would take the default route, in clear.

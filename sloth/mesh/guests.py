@@ -50,7 +50,8 @@ def _link_settings(node: Node, link: Link) -> Iterator[str]:
     real = IPv4Network(link.other.services)
     numbers = f"{int(real[0])} {real.num_addresses} {int(link.services[0])}"
     for name, alias in link.aliases().items():
-        yield f"service {link.name}.{name} {alias} {link.dns} {_encode_dns_query(f'{name}.svc.{link.other.dns_domain}')} {numbers}"
+        query = _encode_dns_query(f"{name}.svc.{link.other.dns_domain}")
+        yield f"service {link.name}.{name} {alias} {link.dns} {query} {numbers}"
 
 
 def _encode_dns_query(name: str) -> str:

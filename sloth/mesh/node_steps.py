@@ -194,7 +194,8 @@ def stop_mesh(layout: Layout) -> Do:
     """Return the step that removes the mesh from the kernel. An interface with the same name but another key is left alone."""
     return Do(
         title="stop the mesh",
-        run=f"systemctl stop sloth-mesh 2>/dev/null; if {_own_interface_shell_test(layout)}; then ip link delete {layout.interface}; fi; "
+        run="systemctl stop sloth-mesh 2>/dev/null; "
+        f"if {_own_interface_shell_test(layout)}; then ip link delete {layout.interface}; fi; "
         f"[ ! -x {WATCHER} ] || {WATCHER} clear; "
         f"ip -4 {_FLUSH} 2>/dev/null; true",
     )

@@ -205,11 +205,8 @@ class _ActionReader:
         if not isinstance(mark.path, str):
             self.mistakes.append(f'the decorator needs a path: @{mark.method.lower()}("/{self.name}")')
             return None
-        status, guards, use = (
-            options.pop("status", 0),
-            self._pop_functions(options, "guards"),
-            self._pop_functions(options, "use"),
-        )
+        status = options.pop("status", 0)
+        guards, use = self._pop_functions(options, "guards"), self._pop_functions(options, "use")
         if status and not (isinstance(status, int) and 200 <= status < 400):
             self.mistakes.append(f"status={status!r} must be from 200 to 399; raise Fault for an error")
         rules = self._read_rules(options)
@@ -309,9 +306,8 @@ class _ActionReader:
                 kind = Any if given.annotation is REQUIRED else _resolve_annotation(given.annotation, override, self.service)
                 if needs_pydantic(kind, given.default) and self._matches_route_parameter(given, kind, signature):
                     continue
-                reasons = list(check_annotated_metadata(kind, markers=given.name in signature.parameters)) or check_default(
-                    given.default, kind
-                )
+                is_in_route = given.name in signature.parameters
+                reasons = list(check_annotated_metadata(kind, markers=is_in_route)) or check_default(given.default, kind)
                 self.mistakes += [f"`{given.name}` of {what} {reason}" for reason in reasons]
 
     def _matches_route_parameter(self, given: inspect.Parameter, kind: Any, signature: inspect.Signature) -> bool:
@@ -377,18 +373,16 @@ class _ActionReader:
             if marker.name or given.default is not REQUIRED:
                 self.mistakes.append(f"{what} stands for several fields of the form, so it has no name there and no default")
             return Parameter(name, name, location, kind, members=tuple(self._read_form_fields(info)))
-        return self._create_parameter(
-            name, _choose_wire_name(name, getattr(marker, "name", ""), location), location, kind, given.default
-        )
+        key = _choose_wire_name(name, getattr(marker, "name", ""), location)
+        return self._create_parameter(name, key, location, kind, given.default)
 
     def _read_pydantic_parameter(self, given: inspect.Parameter, kind: Any, marker: Any, *, in_path: bool) -> Parameter:
         name = given.name
         try:
             declared = PydanticType(kind, given.default)
             location = self._choose_parameter_location(name, marker, in_path=in_path, is_text=not declared.is_list)
-            return declared.create_parameter(
-                name, _choose_wire_name(name, getattr(marker, "name", "") or declared.alias, location), location
-            )
+            key = _choose_wire_name(name, getattr(marker, "name", "") or declared.alias, location)
+            return declared.create_parameter(name, key, location)
         except TypeError as error:
             self.mistakes.append(f"`{name}` {error}")
             return Parameter(name, name, "query", str)

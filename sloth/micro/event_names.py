@@ -43,7 +43,10 @@ def find_name_clash(kind: type, subscribed: Collection[type], *, in_one_service:
     for other in subscribed:
         is_meant = "event_name" in vars(kind) and "event_name" in vars(other) and not in_one_service
         if other is not kind and get_event_name(other) == name and not is_meant:
-            return f"{_format_class_location(kind)} and {_format_class_location(other)} are both the event {name}; rename one, or give each an event_name"
+            return (
+                f"{_format_class_location(kind)} and {_format_class_location(other)} are both the event {name}; "
+                "rename one, or give each an event_name"
+            )
     return ""
 
 
@@ -52,7 +55,10 @@ def explain_lost_subclass(kind: type, subscribed: Collection[type]) -> str:
     base = next((each for each in kind.__mro__ if each in subscribed), kind)
     if base is kind or "event_name" in vars(kind):
         return ""
-    return f"{_format_class_location(kind)} would not reach the handlers of {_format_class_location(base)}; add @on({kind.__name__}), or give it an event_name"
+    return (
+        f"{_format_class_location(kind)} would not reach the handlers of {_format_class_location(base)}; "
+        f"add @on({kind.__name__}), or give it an event_name"
+    )
 
 
 def format_event_origin(kind: type) -> str:

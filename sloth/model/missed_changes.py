@@ -1,4 +1,7 @@
-"""Tracks the changes that nodes missed while unreachable, in `NodeRecord.missed`. `sloth.phases.nodes.catch_up` applies them later."""
+"""Tracks the changes that nodes missed while unreachable, in `NodeRecord.missed`.
+
+`sloth.phases.nodes.catch_up` applies them later.
+"""
 
 from __future__ import annotations
 

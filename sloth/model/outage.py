@@ -1,4 +1,7 @@
-"""Describes a run's drains and joins, and the workload outages they cause. `sloth.analytics.drain_outages` predicts the outages."""
+"""Describes a run's drains and joins, and the workload outages they cause.
+
+`sloth.analytics.drain_outages` predicts the outages.
+"""
 
 from __future__ import annotations
 

@@ -119,7 +119,8 @@ def describe_obstacles(owners: Owners, cloud: str) -> list[str]:
 def describe_resources_in_use(owners: Owners, cloud: str) -> list[str]:
     """Return a message for each of the cluster's resources that stays because others use the network or firewall."""
     return [
-        f"{describe_resource(item, cloud)}: it stays while others use the network or firewall{', and costs money' * item.billable}"
+        f"{describe_resource(item, cloud)}: "
+        f"it stays while others use the network or firewall{', and costs money' * item.billable}"
         for item in owners.in_use
     ]
 

@@ -106,7 +106,7 @@ class Record:
     cluster: str
     schema: int = SCHEMA  # as stored; releases that know only a lower one refuse the state
     revision: int = 0
-    cluster_id: str = ""  # read it with sloth.model.cluster_id.id_of
+    cluster_id: str = ""  # read it with sloth.model.cluster_id.get_cluster_id
     predates_id: bool = False  # the cluster ran before it had one
     leases: tuple[Lease, ...] = ()
     nodes: Mapping[str, NodeRecord] = field(default_factory=lambda: EMPTY)

@@ -3,9 +3,9 @@
 A step's shell text is POSIX `sh`, run as root with `LC_ALL=C` and without `set -e` (so write `a && b`). A list of steps is one
 SSH round trip: they run in order and stop at the first failure. Their changes are on disk when the results arrive (see `FLUSH`).
 
-Write time limits for an ordinary machine. The engine multiplies `timeout` by the user's factor (`sloth.model.timeout_factor`), extends it
-while the step makes progress, and stretches the limits that the text itself gives to `curl`, `kubectl` and `etcdctl`. Other
-limits, and scripts that run in a shell of their own, multiply by `${SLOTH_TIMEOUT_FACTOR:-1}`, an integer.
+Write time limits for an ordinary machine. The engine multiplies `timeout` by the user's factor (`sloth.model.timeout_factor`),
+extends it while the step makes progress, and stretches the limits that the text itself gives to `curl`, `kubectl` and `etcdctl`.
+Other limits, and scripts that run in a shell of their own, multiply by `${SLOTH_TIMEOUT_FACTOR:-1}`, an integer.
 """
 
 from __future__ import annotations

@@ -35,7 +35,9 @@ def is_unlisted_loss(loss: str, shown: Collection[str] | None) -> bool:
 
 
 class User:
-    """A user who sees nothing and cannot answer. Commands use `sloth.runtime.terminal_user.TerminalUser`; a server subclasses it too.
+    """A user who sees nothing and cannot answer.
+
+    Commands use `sloth.runtime.terminal_user.TerminalUser`; a server subclasses it too.
 
     An operation that needs an answer from such a user changes nothing and raises `usage/no-terminal`, whose detail is the
     question. The caller can show it, and call the operation again with `yes=True`.

@@ -41,7 +41,10 @@ def ask_history(seconds: int, folder: str = FOLDER) -> Ask:
 
 
 def ask_samples(file: str, span: int, step: int, namespace: str, *, most_bytes: int) -> Ask:
-    """Return a step that reads one file for `sloth.analytics.usage_samples`. Beyond `most_bytes`, the oldest lines are omitted."""
+    """Return a step that reads one file for `sloth.analytics.usage_samples`.
+
+    Beyond `most_bytes`, the oldest lines are omitted.
+    """
     script = HOSTING.text(
         "read-samples.sh",
         FOLDER=FOLDER,

@@ -47,7 +47,8 @@ def restart_pods(volume: Volume, client: Client, _say: object = None, *, but_pen
         sleep(1.0)
     raise KubernetesError(
         "kube/still-there",
-        f"pod {left[0]['name']} has not ended after {POD_TERMINATION_SECONDS} s, and still has the earlier data of {volume.title}",
+        f"pod {left[0]['name']} has not ended after {POD_TERMINATION_SECONDS} s, "
+        f"and still has the earlier data of {volume.title}",
         hint=f"sloth kube describe pod {left[0]['name']} --namespace {left[0]['namespace']}",
     )
 

@@ -1,6 +1,6 @@
 """Checks a node's facts against the requirements that apply to every node. All functions are pure.
 
-`new_host.py` has the additional checks for hosts that have not joined, and warns about facts that could not be read.
+`hosts/preflight.py` has the additional checks for hosts that have not joined, and warns about facts that could not be read.
 """
 
 from __future__ import annotations

@@ -57,7 +57,10 @@ def plan_node_changes(spec: ClusterSpec, record: Record, *, awaited: Collection[
 
 
 def list_leaving_nodes(spec: ClusterSpec, record: Record) -> tuple[Lease, ...]:
-    """List the nodes that `plan_node_changes` would remove. This works even if no addresses are left for new nodes. Raises ConfigError."""
+    """List the nodes that `plan_node_changes` would remove.
+
+    This works even if no addresses are left for new nodes. Raises ConfigError.
+    """
     return _list_removed(_plan_nodes(spec, record, ()), record)
 
 

@@ -153,7 +153,8 @@ def build_drain_refusal(names: Collection[str], shortages: Mapping[str, str]) ->
     """Build the error for nodes whose copies are needed. `shortages` describes each group."""
     return KubernetesError(
         "volumes/rebuilding",
-        f"{format_short_list(list(shortages))} cannot spare the copies on {format_short_list(list(names))}, so the drain has not begun",
+        f"{format_short_list(list(shortages))} cannot spare the copies on {format_short_list(list(names))}, "
+        "so the drain has not begun",
         detail="\n".join(shortages.values()),
         hint=suggest_pod_list_command(next(iter(shortages))),
     )

@@ -1,8 +1,8 @@
 """Finds the unfinished operations in the state, and decides whether a command must wait for them.
 
-`run_context` calls `refuse_if_blocked` for every command. `backup restore` and `down` never wait, so every cluster can at least be
-restored or deleted. An imported state without a run history counts as unfinished until it has been brought up to date, or until
-the user trusts it.
+`run_context` calls `refuse_if_blocked` for every command. `backup restore` and `down` never wait, so every cluster can at least
+be restored or deleted. An imported state without a run history counts as unfinished until it has been brought up to date, or
+until the user trusts it.
 """
 
 from __future__ import annotations

@@ -80,7 +80,7 @@ def main() -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # so the engine ends its plugins
     engine = os.getppid()
     cloud = registry.provider(os.environ[CLOUD])
-    assert isinstance(cloud, Cloud)  # noqa: S101  prepare_front has named it
+    assert isinstance(cloud, Cloud)  # noqa: S101  prepare_plugin_proxy has named it
     direct = cloud.direct_resources(PluginApi())
     port, plugin = _start_plugin()
     try:

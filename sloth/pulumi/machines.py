@@ -191,9 +191,8 @@ class CloudMachines(Machines):
         # Servers beyond the first stack need ids that may not exist yet: unknown ones in a plan.
         reports += self._preview_stacks(self._tasks(self._others(plans), answers.shared, gone=gone))[0]
         known = {*placements, *leaving}
-        rows = [
-            to_plan_row(self.cloud.name, change, known, placements) for report in reports for change in report.changes.values()
-        ]
+        changes = [change for report in reports for change in report.changes.values()]
+        rows = [to_plan_row(self.cloud.name, change, known, placements) for change in changes]
         self._addresses.report(leaving)
         return starts + self._addresses.preview(with_leaving, rows, leaving)
 
@@ -202,9 +201,8 @@ class CloudMachines(Machines):
         there = {found.node for found in self._find_resources() if found.kind == "server"}
         if there.isdisjoint(self._recorded()):
             return False
-        there.update(
-            self._inventory.list_servers_in_state()
-        )  # also deleted ones: the engine fails at a target's undeclared dependents
+        # Include deleted servers, because the engine fails at a target's undeclared dependents.
+        there.update(self._inventory.list_servers_in_state())
         placements = {name: placement for name, placement in self._recorded().items() if name in there}
         plan = replace(self, spec=spec, access=lambda: spec.access)._plans(placements, {})[0]
         tasks = self._tasks({0: plan}, None, leaving=frozenset(there))
@@ -406,9 +404,8 @@ class CloudMachines(Machines):
             name: partial(retry_while_busy, partial(self._apply_task, task), self.engine, self.stop)
             for name, task in tasks.items()
         }
-        return run_supervised(
-            jobs, self.engine.command, self.stop, title=f"machines at {self.cloud.name}", pulse=self.engine.pulse
-        )
+        title = f"machines at {self.cloud.name}"
+        return run_supervised(jobs, self.engine.command, self.stop, title=title, pulse=self.engine.pulse)
 
     def _apply_task(self, task: Task) -> tuple[bool, Answers]:
         try:
@@ -430,9 +427,8 @@ class CloudMachines(Machines):
         """Return the machines of these nodes, in order. Retries, because some clouds list new servers and addresses late."""
         for _ in range(int(_LISTING_TIMEOUT / 2)):
             machines = {machine.name: machine for machine in self.survey()}
-            missing = [
-                name for name in names if name not in machines or not (machines[name].address or machines[name].start_hint)
-            ]
+            listed = {name for name, machine in machines.items() if machine.address or machine.start_hint}
+            missing = [name for name in names if name not in listed]
             missing += [name for name in names if name not in missing and self._addresses.is_moving(name)]
             if not missing:
                 return [machines[name] for name in names]

@@ -21,7 +21,7 @@ UNPROTECTED = "SLOTH_NOTHING_IS_PROTECTED"  # set by a user whose credentials ca
 def find_protected_resources(cloud: Cloud, engine: Engine, items: Sequence[Found], unmarked: Sequence[Found] = ()) -> list[Found]:
     """Return the resources that are protected against deletion. Raises MachinesError if the cloud cannot report that.
 
-    `unmarked`: further ones, from `Inventory.list_unmarked`.
+    `unmarked`: further ones, from `Inventory.list_untagged_in_state`.
     """
     surveyed = [item for item in (*items, *unmarked) if item.protection]
     if surveyed or not (items or unmarked):

@@ -37,7 +37,8 @@ def refuse_lost_volumes(task: Task, comparison: Comparison) -> None:
     raise MachinesError(
         "cloud/volume-deleted",
         f"{task.cloud.name}: {', '.join(names)}: the volume was deleted at the cloud",
-        detail=f"a new one would be empty; to create it without replacing the node: {_EMPTY_VOLUMES_VARIABLE}={','.join(names)} sloth up\n"
+        detail="a new one would be empty; to create it without replacing the node: "
+        f"{_EMPTY_VOLUMES_VARIABLE}={','.join(names)} sloth up\n"
         f"{REPLACING_DELETES}",
         where=nodes[0],
         hint=f"sloth up {' '.join(f'--replace {node}' for node in nodes)}",

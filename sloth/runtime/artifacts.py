@@ -206,7 +206,6 @@ def fetch_artifacts(
     """Download or build the missing artifacts into the mirror and write the lock file, for the spec's or the given `version`.
 
     With `older`, the artifacts for older clusters are included.
-
     `providers` that use the artifacts can work ahead during a build. The artifacts named in `update` get new pins.
     The mirror may lack what nodes get from `node_source`. Raises ConfigError, MachinesError, StateError or UsageError.
     """
@@ -219,9 +218,7 @@ def fetch_artifacts(
         older = older or any(minor(other) < minor(exactly) for other in beside)
         components = components or _choose_components(loaded, exactly, record, emit, renew="all" in update)
         needs = _list_all_needs(loaded, exactly, components, older=older, update=update)
-        others = [
-            _list_version_needs(spec, other, _choose_components(loaded, other, record)) for other in beside if other != exactly
-        ]
+        others = [_list_recorded_needs(loaded, other, record) for other in beside if other != exactly]
         is_target = exactly != next(iter(beside), exactly)  # of an upgrade
         pinned = components
         if is_target and components and not update:
@@ -431,26 +428,12 @@ def _list_version_needs(spec: ClusterSpec, version: str, components: Components 
     return list(dict.fromkeys([*own, *mesh, *credential_provider_needs(spec), *addons]))  # addons share images
 
 
+def _list_recorded_needs(loaded: Loaded, version: str, record: Record | None) -> list[Need]:
+    """List the artifacts for `version`, with the components of the `record` if it has any."""
+    return _list_version_needs(loaded.spec, version, _choose_components(loaded, version, record))
+
+
 def source_dirs(distribution: Distribution) -> Path:
     """Folder with the distribution's Go module files."""
     module = sys.modules[type(distribution).__module__]
     return Path(str(module.__file__)).resolve().parent / "source"
-
-
-def read_pinned_images(loaded: Loaded, cloud: str) -> Mapping[str, str]:
-    """A cloud's image ids by name, as pinned in sloth.lock. Raises StateError."""
-    from sloth.artifacts.lock_file import read_lock
-
-    return read_lock(lock_path(loaded)).images.get(cloud, {})
-
-
-def pin_images(loaded: Loaded, record: Record) -> None:
-    """Pin the images of the cluster's machines for later machines. Raises StateError."""
-    from sloth.artifacts.lock_file import read_lock
-
-    for cloud in record.providers:
-        placements = record.placements(cloud).values()
-        withdrawn = {str(placement["withdrawn_image"]) for placement in placements if "withdrawn_image" in placement}
-        offered = [placement for placement in placements if placement.get("image_name") and placement["image"] not in withdrawn]
-        found = {str(placement["image_name"]): str(placement["image"]) for placement in offered}
-        read_lock(lock_path(loaded)).pin_images(cloud, found, withdrawn)

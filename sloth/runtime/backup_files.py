@@ -18,15 +18,17 @@ from sloth.backup.encrypted_stream import DamagedFileError, decrypt_chunks
 from sloth.backup.integrity import record_damage
 from sloth.backup.legacy_formats import decrypt_cms_volume, is_encrypted_with_cms
 from sloth.backup.location import BackupLocation
+from sloth.backup.scripts import UploadSettings
 from sloth.backup.volumes import KeptVolume, OpenedVolumeBackup
 from sloth.engine.adapters import Adapters
 from sloth.errors import KubernetesError
 from sloth.files.folders import private
 from sloth.model.event import Event
 from sloth.model.options import Options
+from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.volume import VolumeCopy
-from sloth.runtime.spec import data_root
+from sloth.runtime.spec import data_root, state_address
 from sloth.runtime.transfer_progress import show_transfer
 
 if TYPE_CHECKING:
@@ -46,6 +48,13 @@ class Run(Protocol):
 
     @property
     def adapters(self) -> Adapters: ...
+
+
+class RunWithRecord(Run, Protocol):
+    """A `Run` that also has the cluster's current record."""
+
+    @property
+    def record(self) -> Record: ...
 
 
 @contextmanager
@@ -182,3 +191,18 @@ def _write_private_file(path: Path, pieces: Iterator[bytes]) -> str:
             digest.update(piece)
             stream.write(piece)
     return digest.hexdigest()
+
+
+def find_newest_backup(context: RunWithRecord) -> str:
+    """Return the name of the cluster's newest usable backup."""
+    from sloth.backup.catalogue import find_newest_usable_name
+
+    return find_newest_usable_name(context.options, context.loaded.spec, context.record)
+
+
+def prepare_backup_upload(context: RunWithRecord, *, rehearse: bool) -> UploadSettings:
+    """Return the settings with which the nodes upload their backups."""
+    from sloth.backup.catalogue import prepare_node_uploads
+
+    options = replace(context.options, state=state_address(context.options, context.loaded.spec.name))
+    return prepare_node_uploads(options, context.loaded.spec, context.record, rehearse=rehearse)

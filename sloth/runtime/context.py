@@ -14,7 +14,6 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry, tracing
-from sloth.backup.scripts import UploadSettings
 from sloth.backup.state_entries import record_after_delete
 from sloth.contracts.provider import Ends, Machines
 from sloth.contracts.state import hold_lock
@@ -48,15 +47,15 @@ from sloth.phases.machines.dns import published_names
 from sloth.phases.plan import plan_node_changes
 from sloth.phases.unfinished_operations import refuse_if_blocked
 from sloth.runtime.applied_spec import with_applied_spec
-from sloth.runtime.artifacts import pin_images, prepare_deliveries, prepare_delivery, with_default_addons, with_node_downloads
-from sloth.runtime.backup_files import KeptVolumeBackups
+from sloth.runtime.artifacts import prepare_deliveries, prepare_delivery, with_default_addons, with_node_downloads
+from sloth.runtime.backup_files import KeptVolumeBackups, find_newest_backup, prepare_backup_upload
 from sloth.runtime.counting_transport import CountingTransport
 from sloth.runtime.earlier_runs import resume_journal
 from sloth.runtime.firewall_access import allow_current_address, warn_of_address_change
 from sloth.runtime.image_archives import KeptImages
 from sloth.runtime.kubernetes_version import choose_cluster_version, with_current_minor
 from sloth.runtime.linked_clusters import load_linked_record, read_link_export
-from sloth.runtime.lock_file import spec_folder
+from sloth.runtime.lock_file import pin_images, spec_folder
 from sloth.runtime.logins import build_node_login, generate_mesh_seed, generate_ssh_key
 from sloth.runtime.machines import are_all_stopped, make_machines, warn_if_provider_not_queried
 from sloth.runtime.maintenance import make_installer
@@ -123,8 +122,8 @@ class RunContext:
             make_key=generate_ssh_key,
             make_seed=generate_mesh_seed,
             login_for=self._login_for,
-            newest_backup=self._find_newest_backup,
-            backup_sending=self._prepare_backup_upload,
+            newest_backup=partial(find_newest_backup, self),
+            backup_sending=lambda: prepare_backup_upload(self, rehearse=self.rehearsal is not None),
             kept_images=KeptImages(data_root(self.options), self.loaded.spec.name).read,
             kept_volumes=KeptVolumeBackups(self, rehearse=self.rehearsal is not None),
             transfers=make_transfer_view(self.adapters.emit),
@@ -179,17 +178,6 @@ class RunContext:
     def _load_mesh_seed(self) -> Secret | None:
         """Return the cluster's mesh seed. The saved state is read too, because a new cluster gets its seed during the run."""
         return self.record.mesh_seed or (self.adapters.state.load() or self.record).mesh_seed
-
-    def _find_newest_backup(self) -> str:
-        from sloth.backup.catalogue import find_newest_usable_name
-
-        return find_newest_usable_name(self.options, self.loaded.spec, self.record)
-
-    def _prepare_backup_upload(self) -> UploadSettings:
-        from sloth.backup.catalogue import prepare_node_uploads
-
-        options = replace(self.options, state=state_address(self.options, self.loaded.spec.name))
-        return prepare_node_uploads(options, self.loaded.spec, self.record, rehearse=self.rehearsal is not None)
 
     def export(self, seen_from: str = "") -> LinkedCluster:
         """Describe the cluster for other clusters that link to it. This queries the providers, but no node. Raises SlothError."""

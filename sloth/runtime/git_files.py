@@ -182,7 +182,8 @@ def _find_kustomizations(root: Path, directory: Path, named: Sequence[str]) -> l
     if not set(folders) <= set(named) and any(_IS_LAYER.search(file.read_bytes()) for file in outermost):
         raise ConfigError(
             "git/overlays",
-            f"{directory} has kustomizations that build on others, so not all of them may be for this cluster; nothing was changed",
+            f"{directory} has kustomizations that build on others, so not all of them may be for this cluster; "
+            "nothing was changed",
             detail="\n".join(folders),
             hint="in spec.git.manifests, replace this directory by those that are to be applied",
         )

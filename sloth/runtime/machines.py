@@ -14,8 +14,8 @@ from sloth.contracts.state import State
 from sloth.errors import InternalError, SlothError
 from sloth.model.maintenance import get_local_node_name
 from sloth.model.record import Record
-from sloth.runtime.artifacts import read_pinned_images
 from sloth.runtime.context_protocol import OpenRun
+from sloth.runtime.lock_file import read_pinned_images
 from sloth.runtime.pulumi import cloud_machines
 from sloth.runtime.recorded_machines import RecordedMachines, has_recorded_machines
 from sloth.runtime.spec import data_root, state_address

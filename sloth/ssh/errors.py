@@ -132,7 +132,8 @@ def _describe_route(login: Login) -> str:
 def _auth_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/auth-refused",
-        f"{login.node}: {_describe_route(login)} rejected the login of {' and of '.join(filter(None, (login.user, login.other_user)))}",
+        f"{login.node}: {_describe_route(login)} rejected the login of "
+        f"{' and of '.join(filter(None, (login.user, login.other_user)))}",
         detail=str(cause),
         where=login.node,
         hint=f"add the public key to ~{login.user}/.ssh/authorized_keys on {login.node}, "
@@ -221,7 +222,8 @@ def _no_banner_failure(cause: Exception, login: Login) -> ConnectFailure:
 def _handshake_timeout_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/no-banner",
-        f"{login.node}: {_describe_route(login)} accepts connections, but the SSH handshake timed out: the machine is too slow, or cut off",
+        f"{login.node}: {_describe_route(login)} accepts connections, but the SSH handshake timed out: "
+        "the machine is too slow, or cut off",
         detail=str(cause) or type(cause).__name__,
         where=login.node,
         hint=with_larger_factor("sloth up"),

@@ -138,7 +138,8 @@ def _dial_with_small_segments(wire: SshConnection, way: Login) -> Any:
         channel = wire.open_session(timeout=stretched(RELAY_CONNECT_TIMEOUT))
     except paramiko.ChannelException:
         return None
-    target = f"TCP4:{IPv4Address(way.mesh_address)}:{way.port},mss={_SEGMENT},nodelay,connect-timeout={stretched(RELAY_CONNECT_TIMEOUT):.0f}"
+    tcp_options = f"mss={_SEGMENT},nodelay,connect-timeout={stretched(RELAY_CONNECT_TIMEOUT):.0f}"
+    target = f"TCP4:{IPv4Address(way.mesh_address)}:{way.port},{tcp_options}"
     with ExitStack() as stack:
         stack.callback(channel.close)
         channel.settimeout(stretched(2 * RELAY_CONNECT_TIMEOUT))

@@ -243,8 +243,8 @@ class JsonLines:
 class LogFile(BatchListener):
     """The full log of a run in a private file, including Python's log records.
 
-    Events are masked already (`sloth.engine.event_bus`); log records are masked here. Each line is written at once, so that a killed
-    run leaves its log. If the file is not writable, the run continues without it, and `trouble` says why.
+    Events are masked already (`sloth.engine.event_bus`); log records are masked here. Each line is written at once, so that a
+    killed run leaves its log. If the file is not writable, the run continues without it, and `trouble` says why.
     """
 
     def __init__(self, path: Path) -> None:

@@ -98,7 +98,8 @@ def build_upgrade_response(headers: Mapping[str, str], protocol: str) -> bytes:
     """Build the `101 Switching Protocols` response."""
     lines = [
         "HTTP/1.1 101 Switching Protocols", "Upgrade: websocket", "Connection: Upgrade",
-        f"Sec-WebSocket-Accept: {compute_accept_key(headers.get('sec-websocket-key', ''))}", f"Sec-WebSocket-Protocol: {protocol}",
+        f"Sec-WebSocket-Accept: {compute_accept_key(headers.get('sec-websocket-key', ''))}",
+        f"Sec-WebSocket-Protocol: {protocol}",
     ]  # fmt: skip
     return ("\r\n".join(lines) + "\r\n\r\n").encode()
 

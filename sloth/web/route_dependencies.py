@@ -40,7 +40,7 @@ async def identify_caller(connection: HTTPConnection, server: ServerDep) -> Call
     caller = await server.logins.identify(connection)
     if caller is None:
         raise build_not_logged_in_error()
-    connection.state.caller = caller  # EndStreams compares it
+    connection.state.caller = caller  # StreamExpiryMiddleware compares it
     CURRENT_CALLER.set(caller)
     return caller
 

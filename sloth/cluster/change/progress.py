@@ -18,8 +18,8 @@ from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.plan import plan_node_changes
 from sloth.runtime.applied_spec import with_addons_of, with_applied_labels
-from sloth.runtime.artifacts import pin_images
 from sloth.runtime.context import RunContext
+from sloth.runtime.lock_file import pin_images
 from sloth.runtime.state_sync.spec_edits import is_in_spec, with_applied_edits
 
 

@@ -13,7 +13,7 @@ from sloth.model.secret import find_known, mask_spans
 
 _ESCAPE = re.compile(r"""\\(?:u00|x)([0-7][0-9a-fA-F])|\\([nrt"'/\\])""")
 _PERCENT = re.compile(r"%([0-7][0-9a-fA-F])")
-_COLOUR = re.compile(r"(?:[\x1b␛]|\\x1b)\[[\d;]{0,20}m")  # also after `printable`
+_COLOUR = re.compile(r"(?:[\x1b␛]|\\x1b)\[[\d;]{0,20}m")  # also after `make_printable`
 _CONTROLS = {"n": "\n", "r": "\r", "t": "\t"}
 # `base64` and OpenSSL break their lines after 76 and 64 characters.
 _BASE64 = re.compile(r"(?:[A-Za-z0-9+/]{64}(?:[A-Za-z0-9+/]{12})?\r?\n *)+[A-Za-z0-9+/]*=*|[A-Za-z0-9+/]{20,}=*")

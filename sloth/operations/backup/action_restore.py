@@ -8,8 +8,7 @@ from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any
 
-from sloth.backup.catalogue import check_compatible, choose_backup, search_catalogue
-from sloth.backup.integrity import describe_larger_older_backup
+from sloth.backup.catalogue import check_compatible, choose_backup
 from sloth.backup.keys import generate_backup_keys
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
@@ -25,7 +24,6 @@ from sloth.backup.state_entries import (
     with_restore_attempt,
 )
 from sloth.backup.volumes import list_kept_volumes
-from sloth.cluster.imported_state import describe_unrecorded_nodes
 from sloth.cluster.volume_loss import Loss
 from sloth.cluster.volume_restore.databases import finish_database_restores
 from sloth.config.load import Loaded
@@ -35,7 +33,6 @@ from sloth.model.missed_changes import is_excluded_from_mesh
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase
 from sloth.model.spec import ClusterSpec
-from sloth.model.text_formatting import format_timestamp
 from sloth.model.versions import matches_requested_version
 from sloth.operations.backup.after_restore import AlignmentResult, align_with_spec, build_applied_spec
 from sloth.operations.backup.command_requirements import CREATE_BACKUP, RESTORE
@@ -57,6 +54,7 @@ from sloth.operations.backup.phase_restore import without_pending_change
 from sloth.operations.backup.pvc_directory_search import FindLiveFolders
 from sloth.operations.backup.replaced_keys import plan_revocations, repeat_rotations
 from sloth.operations.backup.restore_flow import pre_restore_phases, quorum_check_phases, restore_phases
+from sloth.operations.backup.restore_risks import announce_risks, describe_backup_state, warn_of_unrecorded_nodes
 from sloth.operations.backup.restore_rollback import rolled_back_on_failure
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
 from sloth.operations.backup.transfer import download_backup, open_backup, read_secret_keys
@@ -67,7 +65,6 @@ from sloth.phases.unfinished_operations import refuse_if_blocked
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.backup_trust import Consent, require_trusted_backup
 from sloth.runtime.components import choose_restore_components
-from sloth.runtime.confirmation import confirm_data_loss
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive_commands import end_dry_run
 from sloth.runtime.kubeconfig_update import MERGE, KubeconfigUpdate, track_api_address, update_kubeconfigs
@@ -77,34 +74,21 @@ from sloth.runtime.partial_dry_run import dry_run_until_first_change
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
 from sloth.runtime.spec import load, peek_record
 
-_WITHOUT_UNRECORDED = (
-    "the restore keeps only the nodes of this spec, and their volumes. To keep them all, first run: sloth state refresh"
-)
-
 
 def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, allow_data_loss: bool = False) -> Outcome:
     """Restore a backup, or continue with one surviving control-plane node. Raises SlothError."""
-    _refuse_two_sources(name, survivor)
-    loaded = (
-        load(options)
-        if survivor
-        else load_spec_from_newest_state(options, load(options), name, yes=yes, allow_data_loss=allow_data_loss)
-    )
-    check_protection(options, loaded, name or survivor)
-    _refuse_etcd_wal_dir(loaded.spec)
+    loaded = _load_restorable_spec(options, name, survivor, yes=yes, allow_data_loss=allow_data_loss)
     location = _open_backup_location(options, loaded, is_needed=not survivor)
     with run_context(options, loaded, RESTORE) as context:
         under_way = get_unfinished_restore(context.record)
         manifest, request = _choose_restore(context, location, name, survivor, under_way)
         going_on = under_way is not None and under_way.id == request.id
-        consent = (
-            require_trusted_backup(options, location, context.record, manifest, allowed=allow_data_loss)
-            if manifest
-            else Consent()
-        )
+        consent = Consent()
+        if manifest:
+            consent = require_trusted_backup(options, location, context.record, manifest, allowed=allow_data_loss)
         if request.survivor and not going_on:
             _require_lost_quorum(context, request)
-        state, flaws = _describe_backup_state(context, location, manifest, named=bool(name))
+        state, flaws = describe_backup_state(context, location, manifest, named=bool(name))
         remains = None if under_way or survivor else verify_remaining_hosts(context)
         is_empty = has_only_empty_machines(remains)
         live = Loss() if under_way or is_empty else find_live_claims(context, manifest)
@@ -112,19 +96,17 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         flaws += check_longhorn(context, manifest, has_api=api_answers, allowed=allow_data_loss or going_on)
         revocations = plan_revocations(context, location, manifest, request, has_api=api_answers)
         flaws += [*revocations.warnings, *_describe_version_change(context, manifest)]
-        planned = _plan_restore_nodes(
-            context, manifest, request.node
-        )  # its risks are told only before; the result says what has happened
+        planned = _plan_restore_nodes(context, manifest, request.node)
+        # The risks are shown only beforehand; the result says what has happened.
         risks = [*describe_former_nodes(planned), *describe_data_reverts(live, manifest, planned)]
         risks += check_second_cluster(context, remains, allowed=allow_data_loss) if is_empty or live.error else []
-        _warn_of_unrecorded_nodes(context, going_on=going_on)
-        _announce_risks(context, request, manifest, flaws, risks, asks=not yes and not going_on)
+        warn_of_unrecorded_nodes(context, going_on=going_on)
+        announce_risks(context, request, manifest, flaws, risks, asks=not yes and not going_on)
         if consent.digest and options.dry_run is None:  # before copies are chosen, or anything is encrypted
             context.record = context.adapters.state.save(consent.apply(context.record))
         volumes = RestoreVolumes(context, location, manifest, request.begun, follows_logs=request.follows_logs)
-        search = _volume_search_phases(
-            volumes, has_api=going_on or api_answers, allowed=allow_data_loss
-        )  # a resumed one has looked
+        # A resumed restore has already searched.
+        search = _volume_search_phases(volumes, has_api=going_on or api_answers, allowed=allow_data_loss)
         if options.dry_run is not None:
             _finish_dry_run(context, location, manifest, request, search)
         if not going_on and not survivor:
@@ -155,34 +137,22 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
     return with_unreachable_nodes(_describe_result(data, report, aligned, flaws, kubeconfig=kubeconfig), aligned.cluster)
 
 
+def _load_restorable_spec(options: Options, name: str, survivor: str, *, yes: bool, allow_data_loss: bool) -> Loaded:
+    """Load the spec, and check that the arguments and the spec permit a restore. Raises SlothError."""
+    _refuse_two_sources(name, survivor)
+    loaded = load(options)
+    if not survivor:
+        loaded = load_spec_from_newest_state(options, loaded, name, yes=yes, allow_data_loss=allow_data_loss)
+    check_protection(options, loaded, name or survivor)
+    _refuse_etcd_wal_dir(loaded.spec)
+    return loaded
+
+
 def _open_backup_location(options: Options, loaded: Loaded, *, is_needed: bool) -> BackupLocation:
     location = open_location(options, loaded)
     if is_needed:
         location.names()  # an unreachable location fails before artifacts are fetched or built
     return location
-
-
-def _announce_risks(
-    context: RunContext,
-    request: UnfinishedRestore,
-    manifest: Manifest | None,
-    flaws: Sequence[str],
-    risks: Sequence[str],
-    *,
-    asks: bool,
-) -> None:
-    """Show the risks before the first change: in the confirmation prompt if `asks` is set, or else as warnings."""
-    if asks:
-        _confirm_restore(context, request, manifest, [*flaws, *risks])
-        return
-    for risk in (*flaws, *risks):
-        context.options.user.warn(risk)
-
-
-def _warn_of_unrecorded_nodes(context: RunContext, *, going_on: bool) -> None:
-    """Warn of nodes that an imported state lacks."""
-    for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
-        context.warn(text)
 
 
 def _record_attempt(
@@ -326,25 +296,6 @@ def _record_restore_result(
     return proof
 
 
-def _describe_backup_state(
-    context: RunContext, location: BackupLocation, manifest: Manifest | None, *, named: bool
-) -> tuple[str, list[str]]:
-    """Return the backup's state, and sentences about its flaws and about newer backups that cannot be used."""
-    if manifest is None:
-        return "", []
-    rows = search_catalogue(location, manifest.cluster, context.record, named=manifest.name).read_all()
-    chosen = next(row for row in rows if row.name == manifest.name)
-    passed_over = [row for row in rows if row.taken > chosen.taken and row.problem and not named]
-    flaws = [f"{row.name} is {row.shown_state}: {'; '.join(row.reasons)}" for row in (*passed_over, chosen) if row.reasons]
-    if newer := next((row for row in rows if row.has_newer_key), None):
-        flaws.append(f"{newer.problem}. The cluster gets a fresh key, which no export has: sloth state export FILE")
-    stale = [chosen] if named else [row for row in rows if row.taken > chosen.taken]
-    flaws += [f"{row.name} is {row.superseded}" for row in stale if row.superseded][:3]
-    for stored in chosen.copies:
-        flaws += [*stored.notes, *describe_larger_older_backup(stored, rows, of_former=False)]
-    return chosen.state, flaws
-
-
 def _plan_restore_nodes(context: RunContext, manifest: Manifest | None, holder: str = "") -> Cluster:
     """Plan the nodes under the names to which their data belongs. A node that was being replaced stays."""
     record = without_pending_change(context.record, holder)
@@ -425,28 +376,6 @@ def _require_lost_quorum(context: RunContext, request: UnfinishedRestore) -> Non
         quorum_check_phases(context.tools, request.node, lambda text: context.options.user.notify(f"etcd: {text}")),
         context.cluster(as_recorded=True),
     )
-
-
-def _confirm_restore(
-    context: RunContext, request: UnfinishedRestore, manifest: Manifest | None, flaws: Sequence[str] = ()
-) -> None:
-    """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
-    cluster = context.loaded.spec.name
-    others = [x.name for x in context.record.leases if x.role == "control-plane" and x.name != request.node]
-    if manifest is None:
-        text = (
-            f"etcd of {cluster} will continue with {request.node} alone. Data that only {', '.join(others) or 'others'} "
-            "had is lost; those that still run move their copies aside, and rejoin.\nDo this only if most members are lost for "
-            "good: none may return later with its old data."
-        )
-    else:
-        when = format_timestamp(manifest.taken)
-        text = (
-            f"All control planes of {cluster} will be stopped, and its data replaced with that of {when}. "
-            "Later changes are lost; the current data is backed up if "
-            "readable, and moved aside."
-        ) + (" Its volumes are put back where a node lacks their data." if manifest.volumes else " It has no volumes.")
-    confirm_data_loss(context.options.user, cluster, "\n".join([*flaws, text]))
 
 
 def _back_up_current_data(context: RunContext, location: BackupLocation) -> None:

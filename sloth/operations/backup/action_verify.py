@@ -76,7 +76,7 @@ def _list_newest_volume_backups(context: RunContext, location: BackupLocation) -
 
 
 def _choose_backup(context: RunContext, location: BackupLocation, name: str) -> Manifest:
-    """Choose a backup as a restore does, but skip no damaged backup: a second `verify_phases` must not succeed with an older backup."""
+    """Choose a backup as a restore does, but skip no damaged backup: a second `verify` must not succeed with an older backup."""
     cluster = context.loaded.spec.name
     if name or list_backups_with_manifest(location.names(), cluster):
         row = find_backup(location, cluster, context.record, name)

@@ -87,7 +87,8 @@ class ChooseEtcdVersion:
             if minor(version) > minor(cluster.version) and not find_snapshot_problem(written_by, self._get_bundled_etcd(version)):
                 if cluster.record.founded:
                     return f"sloth upgrade apply --to {format_minor_version(version)}"
-                return f'set spec.kubernetes.version to "{format_minor_version(version)}", then `sloth backup restore {manifest.name}`'
+                wanted_minor = format_minor_version(version)
+                return f'set spec.kubernetes.version to "{wanted_minor}", then `sloth backup restore {manifest.name}`'
         return "sloth backup list"
 
 

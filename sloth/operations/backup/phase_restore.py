@@ -256,7 +256,10 @@ def _delete_unlisted_nodes(kubectl: str, names: Sequence[str]) -> Script[None]:
 
 
 def _write_restored_marker(restore: UnfinishedRestore) -> Script[None]:
-    write = f"mkdir -p -m 0700 {RUN} && echo {quote(restore.id)} >{RESTORED_MARKER}.new && sync {RESTORED_MARKER}.new && mv {RESTORED_MARKER}.new {RESTORED_MARKER}"
+    write = (
+        f"mkdir -p -m 0700 {RUN} && echo {quote(restore.id)} >{RESTORED_MARKER}.new "
+        f"&& sync {RESTORED_MARKER}.new && mv {RESTORED_MARKER}.new {RESTORED_MARKER}"
+    )
     yield Do(title="record that the data is restored", run=write)
 
 

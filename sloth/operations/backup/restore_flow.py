@@ -49,14 +49,10 @@ def pre_restore_phases(
     tools: Tools, request: UnfinishedRestore, backup: DecryptedBackup | None, search: Sequence[Phase] = ()
 ) -> list[Phase]:
     """List the phases after which the hosts can take the data. `search` runs before any node is changed."""
+    if_silent = partial(exclude_unreachable_nodes, request)
     return [
         *login_phases(tools, restores=True),
-        Inspect(
-            tools.distribution,
-            skips_silent=True,
-            if_silent=partial(exclude_unreachable_nodes, request),
-            replaces_data=not request.survivor,
-        ),
+        Inspect(tools.distribution, skips_silent=True, if_silent=if_silent, replaces_data=not request.survivor),
         *search,
         ChooseEtcdVersion(tools.distribution, backup.manifest if backup else None),
         AdmitReturned(tools.distribution),

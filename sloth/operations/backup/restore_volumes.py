@@ -188,20 +188,16 @@ class RestoreVolumes:
         warnings += [f"{node}: its volumes could not be checked" for node in found.silent]
         lines = [f"restored {result}" for result in self.results if result.is_restored]
         lines += [note for result in self.results if result.claim in check.lost for note in result.notes]
-        lines += (
-            [note for notes in describe_newer_databases(self.results, self._eligible_backups).values() for note in notes]
-            if self._eligible_backups
-            else []
-        )
+        newer = describe_newer_databases(self.results, self._eligible_backups) if self._eligible_backups else {}
+        lines += [note for notes in newer.values() for note in notes]
         lines += [f"{volume.title} keeps its data in {volume.path} on {volume.nodes[0]}" for volume in keep.kept]
         lines += [f"{view.volume} stays; `sloth volumes adopt` gives it a PVC" for view in views if view.volume.is_stray]
         own = [copy for copy in self.present if self.manifest and copy in self.manifest.volumes]
         if own and self.manifest:
             command = join(["sloth", "volumes", "restore", *(copy.id for copy in own), "--backup", self.manifest.name])
             lines.append(f"volumes that are still on their nodes keep their data; to go back to the backup's: {command}")
-        return self._add_mounted_claims(
-            VolumeReport(lines, warnings, without_data, suggest_recovery_command(without_data)), check
-        )
+        report = VolumeReport(lines, warnings, without_data, suggest_recovery_command(without_data))
+        return self._add_mounted_claims(report, check)
 
     def _add_mounted_claims(self, report: VolumeReport, check: CheckMountedClaims) -> VolumeReport:
         """Add to the report the PVCs that keep their disks, and a restore command for the PVCs that may have no disk."""

@@ -51,7 +51,8 @@ def import_spec(file: str, name: str | None, environment: Mapping[str, str], def
     report = build_report(draft)
     spec = document["spec"]
     document["spec"] = {key: spec[key] for key in (*_ORDER, *spec) if key in spec}
-    text = f"# From a configuration of {tool}. The differences are listed at the end.\n# {NEW_CLUSTER}\n{format_editable_yaml(document)}"
+    text = f"# From a configuration of {tool}. The differences are listed at the end.\n# {NEW_CLUSTER}\n"
+    text += format_editable_yaml(document)
     text += "\n" + "".join(f"# {line}\n" for line in report.list_lines(whole=True))
     load(["the new spec"], texts={"the new spec": text.encode()})  # the text has limits of its own, such as its size
     return ImportedSpec(tool, text, report)

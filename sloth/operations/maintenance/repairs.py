@@ -28,7 +28,7 @@ _RENEW = Command("certs", Gate(UnfinishedWork.NODES_MISSING | UnfinishedWork.AUT
 
 @dataclass(frozen=True, kw_only=True)
 class _Repair:
-    action: str  # also its name in `RoundState.tried`
+    action: str  # also its name in `MaintenanceState.tried`
     result: str
     mends: Sequence[str]  # keys of problems
     run: Callable[[], None]

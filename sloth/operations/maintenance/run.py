@@ -28,7 +28,10 @@ from sloth.runtime.spec import state_of
 from sloth.state.lock_owner import whoami
 
 VERB = MAINTENANCE_VERB
-_WRITE = f"mkdir -p {PurePosixPath(MAINTENANCE_STATE_FILE).parent} && umask 077 && f={MAINTENANCE_STATE_FILE} && cat >$f.$$ && sync $f.$$ && mv $f.$$ $f"
+_WRITE = (
+    f"mkdir -p {PurePosixPath(MAINTENANCE_STATE_FILE).parent} && umask 077 "
+    f"&& f={MAINTENANCE_STATE_FILE} && cat >$f.$$ && sync $f.$$ && mv $f.$$ $f"
+)
 _MAINTAIN = Command(VERB, READING)
 
 

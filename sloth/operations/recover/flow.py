@@ -8,7 +8,7 @@ from dataclasses import replace
 from sloth.certificates.kubelets import RenewKubeletLogins
 from sloth.certificates.renew import RenewCertificates
 from sloth.cluster.node_versions import SelectNodeVersions
-from sloth.cluster.up import list_up_phases as up
+from sloth.cluster.up import list_up_phases
 from sloth.model.maintenance import get_local_node_name
 from sloth.model.phase import Phase
 from sloth.operations.recover.containerd import ResetContainerd
@@ -93,7 +93,7 @@ def member_removal_phases(tools: Tools, names: Sequence[str]) -> list[Phase]:
 
 def up_phases_for_repair(tools: Tools, addons: Sequence[str]) -> list[Phase]:
     """The phases of `up` with only these addons: start or recreate machines, complete interrupted joins, correct the mesh."""
-    return [_limit_phase_to_addons(phase, addons) for phase in up(tools)]
+    return [_limit_phase_to_addons(phase, addons) for phase in list_up_phases(tools)]
 
 
 def _limit_phase_to_addons(phase: Phase, addons: Sequence[str]) -> Phase:

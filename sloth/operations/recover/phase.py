@@ -22,8 +22,7 @@ from sloth.phases.find_machines import list_provider_names
 from sloth.phases.find_server import require_working_server
 from sloth.phases.health_probe import build_health_view
 from sloth.phases.kubernetes.quorum import guard_and_snapshot
-from sloth.phases.mesh.configure import build_mesh_view as mesh_view
-from sloth.phases.mesh.configure import is_mesh_current, with_resolved_mtu
+from sloth.phases.mesh.configure import build_mesh_view, is_mesh_current, with_resolved_mtu
 from sloth.phases.prepare import STAMP, list_managed_paths, with_inventory_steps
 from sloth.phases.unknown_encryption_keys import refuse_unknown_keys
 
@@ -60,7 +59,7 @@ def _find_nodes_with_mesh_drift(cluster: Cluster) -> set[str]:
     if len(cluster.nodes) < len(cluster.record.leases):
         return set()
     cluster = with_resolved_mtu(cluster)
-    view = mesh_view(cluster)
+    view = build_mesh_view(cluster)
     return {
         node.name
         for node in cluster.nodes

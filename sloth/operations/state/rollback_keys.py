@@ -67,8 +67,8 @@ def describe_key_changes(record: Record, present: Record | None) -> list[str]:
     if not names or merged.ssh_public_key == record.ssh_public_key:
         return []
     return [
-        f"the present state has a newer SSH key. If the earlier machines of {format_short_list(sorted(names))} still exist, the next "
-        "`up` moves them to that key, and other copies of the state stop opening them. "
+        f"the present state has a newer SSH key. If the earlier machines of {format_short_list(sorted(names))} still exist, "
+        "the next `up` moves them to that key, and other copies of the state stop opening them. "
         "To keep their key, import their export with --state-dir and an empty directory"
     ]
 

@@ -31,7 +31,7 @@ def read_settings(client: Client, name: str) -> dict[str, Any]:
     for limit in (limits or {}).get("spec", {}).get("limits", [])[:1]:
         found["container"] = limit.get("defaultRequest", {})
     if quota and (level := space["metadata"]["labels"].get(ENFORCE)) in ("restricted", "privileged"):
-        found["podSecurity"] = level  # `with_level` keeps `baseline`
+        found["podSecurity"] = level  # `with_pod_security_level` keeps `baseline`
     if (domains := read_tenant_domains(space["metadata"])) is not None:
         found["domains"] = domains
     policies = {item["metadata"]["name"]: item["spec"] for item in client.list("networkpolicies", name, labels=LABEL)}

@@ -307,7 +307,8 @@ def _advise_spec_version_edit(loaded: Loaded, wanted: str) -> list[str]:
         return []
     return [
         (
-            f'next: set spec.kubernetes.version to "{format_minor_version(wanted)}" in {loaded.files[0]}; until then sloth up is refused'
+            f'next: set spec.kubernetes.version to "{format_minor_version(wanted)}" in {loaded.files[0]}; '
+            "until then sloth up is refused"
         )
     ]
 

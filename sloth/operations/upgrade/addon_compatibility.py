@@ -47,7 +47,7 @@ def _parse_version_range(first: str, last: str) -> tuple[Minor, Minor]:
 
 
 def _build_release_table(major: int, **spans: tuple[int, int]) -> dict[Minor, tuple[Minor, Minor]]:
-    """Build a release table. `_releases(1, r18=(30, 33))` means that release 1.18 supports Kubernetes 1.30 to 1.33."""
+    """Build a release table. `_build_release_table(1, r18=(30, 33))` means that release 1.18 supports Kubernetes 1.30 to 1.33."""
     return {(major, int(name[1:])): ((1, first), (1, last)) for name, (first, last) in spans.items()}
 
 

@@ -121,10 +121,7 @@ class Addons:
                 order = build_api_request(title, server, cluster, install, awaits=True)
                 order = replace(order, may_need_nodes=self.wait and self.may_need_nodes)
                 yield from _run_installation(order, installer, changing, found if self.is_part_of_up else {})
-                changing = [each for each in changing if each.name not in unready]
-                plans |= {
-                    each.name: found[each.name].plan if each.name in found else _build_predicted_plan(each) for each in changing
-                }
+                plans |= _collect_plans([each for each in changing if each.name not in unready], found)
         yield from self._block_callers(edits, cluster)
         cluster = _with_plans(cluster, (plans | installer.applied).values())  # in a dry run, `applied` is empty
         broken = held | installer.broken
@@ -368,6 +365,11 @@ def _warn_about_unready_addons(cluster: Cluster, names: Iterable[str]) -> PhaseR
     for name in names:
         yield Say(text=f"{name} is unchanged, but has not become ready", warning=True)
     return cluster
+
+
+def _collect_plans(addons: Sequence[SelectedAddon], found: Mapping[str, Comparison]) -> dict[str, AddonPlan]:
+    """Return each addon's plan by name: the plan from its comparison, or else a predicted one."""
+    return {each.name: found[each.name].plan if each.name in found else _build_predicted_plan(each) for each in addons}
 
 
 def _build_predicted_plan(addon: SelectedAddon) -> AddonPlan:

@@ -131,7 +131,10 @@ def _list_uncleaned_hosts(cluster: Cluster) -> list[Node]:
 
 
 def _with_cleaned_hosts(names: Sequence[str], record: Record) -> Record:
-    """Mark these hosts as cleaned in the state. The next `up` clears the mark early, when `record_host_logins` saves the host again."""
+    """Mark these hosts as cleaned in the state.
+
+    The next `up` clears the mark early, when `record_host_logins` saves the host again.
+    """
     return record.with_nodes({name: {"host": {**record.node(name).host, "cleaned": True}} for name in names})
 
 

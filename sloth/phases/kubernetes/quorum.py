@@ -1,6 +1,7 @@
 """Implements the quorum guard, which checks and reports etcd's quorum and saves a snapshot before a member leaves.
 
-Every phase that removes a member permanently calls `guard_and_snapshot`, and every phase that stops a member temporarily calls `guard_temporary_stop`.
+Every phase that removes a member permanently calls `guard_and_snapshot`, and every phase that stops a member temporarily calls
+`guard_temporary_stop`.
 """
 
 from __future__ import annotations

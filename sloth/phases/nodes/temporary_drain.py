@@ -29,7 +29,7 @@ _PLACING_SECONDS = 5  # a StatefulSet creates a replacement only after the old p
 
 @dataclass(frozen=True)
 class TemporaryDrain:
-    """A drain function for `drain_order` that evicts only the pods that fit on other nodes.
+    """A drain function for `build_drain_request` that evicts only the pods that fit on other nodes.
 
     `tell` receives a copy of each message about a Job that the drain terminates.
     """

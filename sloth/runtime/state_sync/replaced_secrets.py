@@ -74,7 +74,8 @@ def refuse_older_revision(context: OpenRun, addon: str, when: str) -> None:
         if name.startswith(f"{addon}/") and history.replaced_at > seconds and name not in context.options.restored_secrets
     ]
     if names:
-        advice = f"Revert the spec and run `sloth up` instead. To return to the older value on purpose, add {_format_restore_flags(names)}"
+        flags = _format_restore_flags(names)
+        advice = f"Revert the spec and run `sloth up` instead. To return to the older value on purpose, add {flags}"
         summary = f"the revision has a value of {', '.join(names)} that has been replaced: nothing was changed"
         raise CredentialsError("credentials/replaced", summary, detail=advice, hint=f"sloth addons history {addon}")
 

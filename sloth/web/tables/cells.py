@@ -122,14 +122,19 @@ FIELDS: dict[str, tuple[Field, ...]] = {
         Field("Ready", _format_ready_count), Field("Restarts", count_restarts, "number"),
         _build_text_field("Node", "spec", "nodeName"), _build_text_field("IP", "status", "podIP"),
     ),
-    "deployments.apps": (_READY, _build_count_field("Up to date", "updatedReplicas"), _build_count_field("Available", "availableReplicas"), _IMAGES),
+    "deployments.apps": (
+        _READY, _build_count_field("Up to date", "updatedReplicas"), _build_count_field("Available", "availableReplicas"),
+        _IMAGES,
+    ),
     "statefulsets.apps": (_READY, _build_count_field("Up to date", "updatedReplicas"), _IMAGES),
     "replicasets.apps": (
-        _build_count_field("Desired", "replicas", "spec"), _build_count_field("Current", "replicas"), _build_count_field("Ready", "readyReplicas"), _IMAGES,
+        _build_count_field("Desired", "replicas", "spec"), _build_count_field("Current", "replicas"),
+        _build_count_field("Ready", "readyReplicas"), _IMAGES,
     ),
     "daemonsets.apps": (
-        _build_count_field("Desired", "desiredNumberScheduled"), _build_count_field("Current", "currentNumberScheduled"), _build_count_field("Ready", "numberReady"),
-        _build_count_field("Up to date", "updatedNumberScheduled"), _build_count_field("Available", "numberAvailable"), _IMAGES,
+        _build_count_field("Desired", "desiredNumberScheduled"), _build_count_field("Current", "currentNumberScheduled"),
+        _build_count_field("Ready", "numberReady"), _build_count_field("Up to date", "updatedNumberScheduled"),
+        _build_count_field("Available", "numberAvailable"), _IMAGES,
     ),
     "jobs.batch": (
         _build_ratio_field("Completions", "succeeded", "completions"), _build_count_field("Failed", "failed"),
@@ -141,21 +146,25 @@ FIELDS: dict[str, tuple[Field, ...]] = {
         Field("Last schedule", lambda item: parse_unix_time(part(item, "status").get("lastScheduleTime")), "time"),
     ),
     "services": (
-        _build_text_field("Type", "spec", "type"), _build_text_field("Cluster IP", "spec", "clusterIP"), Field("External IP", _format_external_ips),
-        Field("Ports", _format_service_ports),
+        _build_text_field("Type", "spec", "type"), _build_text_field("Cluster IP", "spec", "clusterIP"),
+        Field("External IP", _format_external_ips), Field("Ports", _format_service_ports),
     ),
     # The server's own cells of these three end in "+ 1 more...", which no filter can search.
     "ingresses.networking.k8s.io": (
-        _build_text_field("Class", "spec", "ingressClassName"), Field("Hosts", _format_ingress_hosts), Field("Address", _format_ingress_addresses),
+        _build_text_field("Class", "spec", "ingressClassName"), Field("Hosts", _format_ingress_hosts),
+        Field("Address", _format_ingress_addresses),
         Field("Ports", lambda item: "80, 443" if part(item, "spec").get("tls") else "80"),
     ),
-    "endpoints": (Field("Endpoints", _format_endpoints), Field("Ports", lambda item: _format_port_numbers(*parts(item, "subsets")))),
+    "endpoints": (
+        Field("Endpoints", _format_endpoints), Field("Ports", lambda item: _format_port_numbers(*parts(item, "subsets"))),
+    ),
     "endpointslices.discovery.k8s.io": (
         Field("Address type", lambda item: text(item, "addressType")), Field("Ports", _format_port_numbers),
         Field("Endpoints", _format_slice_addresses),
     ),
     "events": (
-        Field("Object", _format_event_object), Field("Last seen", lambda item: parse_unix_time(get_last_seen_time(dict(item))), "time"),
+        Field("Object", _format_event_object),
+        Field("Last seen", lambda item: parse_unix_time(get_last_seen_time(dict(item))), "time"),
         Field("Reason", lambda item: text(item, "reason")),
         Field("Count", lambda item: number(part(item, "series"), "count") or number(item, "count") or 1, "number"),
         Field("Message", lambda item: text(item, "message")),

@@ -12,7 +12,7 @@ from sloth.cluster.up_action import bring_up
 from sloth.errors import ConnectError, MachinesError
 from sloth.model.pending_change import PendingChange
 from sloth.phases.inspect import Inspect
-from sloth.runtime.artifacts import read_pinned_images
+from sloth.runtime.lock_file import read_pinned_images
 from sloth.runtime.recorded_spec import write_recorded_spec
 
 COVERS = ("sloth/cluster/change/review.py", "sloth/cluster/change/run.py", "sloth/runtime/recorded_spec.py")

@@ -43,8 +43,9 @@ from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec, PoolSpec
 from sloth.model.text_formatting import format_timestamp
 from sloth.operations.backup import action_prune
-from sloth.operations.backup.action_restore import _back_up_current_data, _choose_restore, _confirm_restore, restore_backup
+from sloth.operations.backup.action_restore import _back_up_current_data, _choose_restore, restore_backup
 from sloth.operations.backup.phase_create import CreatedBackup
+from sloth.operations.backup.restore_risks import _confirm_restore
 from sloth.operations.backup.transfer import download_backup, open_backup, read_secret_keys
 from sloth.runtime.terminal_user import with_terminal_user
 from tests.answers import answer_questions
@@ -55,6 +56,7 @@ COVERS = (
     "sloth/operations/backup/action_list.py",
     "sloth/operations/backup/action_prune.py",
     "sloth/operations/backup/action_restore.py",
+    "sloth/operations/backup/restore_risks.py",
     "sloth/operations/backup/action_verify.py",
     "sloth/operations/backup/transfer.py",
     "sloth/operations/backup/flow.py",

@@ -150,7 +150,8 @@ def _describe_plan(result: DrillResult, request: DrillRequest) -> list[str]:
     volumes = f"{pluralize(len(manifest.volumes), 'volume')} ({format_size(sum(each.total_size for each in manifest.volumes))})"
     return [
         f"would restore {manifest.name} with {volumes} into one local node without a network",
-        f"the copy may use {format_size(choose_memory_limit())} of memory, and is {'kept' if request.keep else 'deleted'} afterwards",
+        f"the copy may use {format_size(choose_memory_limit())} of memory, "
+        f"and is {'kept' if request.keep else 'deleted'} afterwards",
         *map(str, result.others),
     ]
 

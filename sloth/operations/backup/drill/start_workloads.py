@@ -73,7 +73,7 @@ class StartWorkloads:
     sources: ImageSources
     earlier: Collection[Key]
     restored: Collection[str]  # claims
-    host_claims: Collection[str]  # see `explain_escape`
+    host_claims: Collection[str]  # see `explain_escape_risk`
     timeout: float
     checks: list[Check] = field(default_factory=list)
     present: set[str] = field(default_factory=set)  # images on the node

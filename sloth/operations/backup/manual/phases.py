@@ -80,7 +80,7 @@ class StartJob:
     route: UploadRoute
     name: str
     fields: Mapping[str, str]  # for the manifest
-    usable: str  # see `list_usable`
+    usable: str  # see `render_usable_full_backups`
     is_relayed: bool = False
     title: str = "Start the volume backups"
 

@@ -24,7 +24,7 @@ from sloth.model.text_formatting import make_printable, pluralize
 from sloth.model.timeout_factor import stretched
 from sloth.model.waiver import Waiver
 from sloth.operations.backup.metrics_reporting import log_as_one_run
-from sloth.operations.backup.namespace import write_objects as write
+from sloth.operations.backup.namespace import write_objects
 from sloth.operations.backup.namespace.claims import Claims
 from sloth.operations.backup.namespace.custom_resource_status import remove_temporary_versions, temporary_crd_version
 from sloth.operations.backup.namespace.manifests import CLAIM, UNFINISHED, kind_of, may_start_pods
@@ -204,23 +204,23 @@ def _apply_plan(context: RunContext, plan: Plan, claims: Claims, copies: Copies)
     own_claims = [entry for entry in entries if kind_of(entry.saved) == CLAIM and entry not in claims.copied]
 
     def begin(client: Client) -> bool:
-        write.begin_restore(client, namespace, claims.saved.manifest.name)
+        write_objects.begin_restore(client, namespace, claims.saved.manifest.name)
         remove_temporary_versions(client)
         claims.release_volumes(client)
-        write.write_all(client, own_claims)
+        write_objects.write_all(client, own_claims)
         return True
 
-    def write_objects(client: Client) -> bool:
-        write.write_all(client, [entry for entry in entries if kind_of(entry.saved) in _CREDENTIALS])
+    def write_planned_objects(client: Client) -> bool:
+        write_objects.write_all(client, [entry for entry in entries if kind_of(entry.saved) in _CREDENTIALS])
         _hold_workloads(plan)
         with temporary_crd_version(client, entries):
-            write.write_all(client, [entry for entry in entries if kind_of(entry.saved) not in (CLAIM, *_CREDENTIALS)])
-        write.finish_restore(client, plan.entries)
+            write_objects.write_all(client, [entry for entry in entries if kind_of(entry.saved) not in (CLAIM, *_CREDENTIALS)])
+        write_objects.finish_restore(client, plan.entries)
         return True
 
     _run_with_api(context, "Restore the namespace", begin, changes=True)
     claims.restore_volume_backups(context, copies)
-    _run_with_api(context, "Restore its objects", write_objects, changes=True)
+    _run_with_api(context, "Restore its objects", write_planned_objects, changes=True)
 
 
 def _build_outcome(context: RunContext, request: Request, claims: Claims, plan: Plan) -> Outcome:

@@ -31,7 +31,8 @@ def describe_older_backups(saved: SavedNamespace, plan: Plan, copies: Copies) ->
         absent[stored.manifest.name].append(name)
     for backup, names in absent.items():
         lines.append(
-            f"{saved.manifest.name} lacks the PVC {format_short_list(names)}; an older backup has it: {_format_dry_run_command(saved, backup)}"
+            f"{saved.manifest.name} lacks the PVC {format_short_list(names)}; "
+            f"an older backup has it: {_format_dry_run_command(saved, backup)}"
         )
     older = next((row.name for row in copies.rows[1:] if row.manifest and not row.superseded), "")
     if older and not absent and all(entry.action in ("keep", "omit") for entry in plan.entries):

@@ -1,7 +1,7 @@
 """Writes a plan's objects to the cluster.
 
-Each is created without owners and with a label. `finish_restore` gives it the new uids of its owners and its former field managers, and
-takes the label off, so a second run knows what an interrupted one has left.
+Each is created without owners and with a label. `finish_restore` gives it the new uids of its owners and its former field
+managers, and takes the label off, so a second run knows what an interrupted one has left.
 """
 
 from __future__ import annotations

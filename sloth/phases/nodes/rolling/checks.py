@@ -18,7 +18,7 @@ def check_nodes(
 ) -> list[Finding]:
     """Check that the nodes in the state are Ready.
 
-    The arguments `names` and `unreachable` are the results of this module's functions `names` and `unreachable`.
+    The arguments `names` and `unreachable` are the results of `map_server_addresses` and `list_unreachable_workers`.
 
     Unreachable nodes that are listed in `waiting` are handled after they return, so they do not block the operation.
     """

@@ -25,8 +25,8 @@ _WORKLOAD = (
     "KIND:.kind,SPACE:.metadata.namespace,NAME:.metadata.name,WANT:.spec.replicas,READY:.status.readyReplicas,"
     "DWANT:.status.desiredNumberScheduled,DREADY:.status.numberReady"
 )
-# The wait runs on a node, so `is_left_over` and `judge_count` are reimplemented in awk here. test_agreement.py checks that both
-# versions agree.
+# The wait runs on a node, so `is_leftover_pod` and `evaluate_ready_count` are reimplemented in awk here.
+# test_agreement.py checks that both versions agree.
 _LEFT_OVER = f'$3 == "Succeeded" || ($3 == "Failed" && $5 !~ /^({"|".join(REPLACE_IN_PLACE)})$/)'
 _BAD_POD = f'!({_LEFT_OVER}) && ($3 != "Running" || $4 !~ /^(true,)*true$/)'
 # A workload's desired ($4 or $6) and ready ($5 or $7) pod counts. kubectl prints <none> for a missing field.

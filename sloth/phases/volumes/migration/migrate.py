@@ -56,7 +56,7 @@ def prepare_moves(moves: Sequence[VolumeMove]) -> Work[None]:
 
 @dataclass(frozen=True)
 class DrainUsersLast:
-    """A drain function for `drain_order` that evicts the pods of the moving volumes after all other pods.
+    """A drain function for `build_drain_request` that evicts the pods of the moving volumes after all other pods.
 
     An application's new pods cannot become ready while its database waits for a volume, so their drain would never finish.
     """
