@@ -314,7 +314,7 @@ def remove_addon(
             removal_preview_phases(context.tools, name, kinds, found.append, hooks=hooks), context.cluster(as_recorded=True)
         )
         more = f", and all {', '.join(kinds)} of all users" if kinds else ""
-        edits = describe_edit(edit) if edit and options.dry_run is None else []  # a dry run hears it from `write_spec_edit`
+        edits = describe_edit(edit) if edit and options.dry_run is None else []  # a dry run hears it from `write_spec`
         question = "\n".join(
             [*found[0].hooks, *found[0].notes, *edits, f"Delete {name} and its objects from {loaded.spec.name}{more}?"]
         )
