@@ -18,12 +18,12 @@ class CommitHook(BuildHookInterface):  # type: ignore[type-arg]  # its parameter
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         """Add the file, unless the install is editable, or the source is an sdist that has it."""
         package = Path(self.root) / "sloth"
-        module = runpy.run_path(str(package / "commit.py"))
+        module = runpy.run_path(str(package / "build_commit.py"))
         commit = module["find_commit"](package)
-        if version == "editable" or not commit or (package / module["STAMP"]).exists():
+        if version == "editable" or not commit or (package / module["COMMIT_FILE"]).exists():
             return
         self._folder = tempfile.TemporaryDirectory()
-        stamp = Path(self._folder.name) / module["STAMP"]
+        stamp = Path(self._folder.name) / module["COMMIT_FILE"]
         stamp.write_text(f"{commit}\n", "ascii")
         build_data["force_include"][str(stamp)] = f"sloth/{stamp.name}"
 

@@ -201,7 +201,7 @@ def test_a_cheaper_type_is_put_into_the_spec_and_then_replaces_nodes(world, monk
     monkeypatch.setattr(
         cluster_data, "_load_record", lambda _: cluster_data.RecordedCluster(record, replace(recorded.spec, pools=pools))
     )
-    for module in ("pools", "prices"):
+    for module in ("pool_sizing", "prices"):
         monkeypatch.setattr(f"sloth.assistant.insights.{module}.registry", SimpleNamespace(provider=lambda name: cloud))
     monkeypatch.setattr(type(cloud), "price_list", lambda *_: listed)
     report, (change,) = ask("suggestions")

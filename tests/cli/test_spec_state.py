@@ -190,7 +190,7 @@ def test_no_module_opens_the_state_by_the_option():
     )
     assert [name for name, text in texts.items() if "options.state" in text and opens.search(text)] == []
     assert {name for name, text in texts.items() if " state_at(" in text} == {
-        "state/places.py",
+        "state/backends.py",
         "runtime/spec.py",
         "runtime/state_move.py",
     }

@@ -44,7 +44,7 @@ def three(world, sloth):
 
 @pytest.fixture
 def dialled(world, monkeypatch):
-    """The nodes to which connections were tried. As in `SilentNodes`, a login that waits once is not dialled again."""
+    """The nodes to which connections were tried. As in `UnreachableNodes`, a login that waits once is not dialled again."""
     names, failed, real = [], [], world.open
 
     def dial(login):

@@ -58,9 +58,10 @@ def write(path: Path, value: Any) -> None:
 
 def cluster(out: Path, patch: pytest.MonkeyPatch) -> Path:
     """A cluster on toy machines with records, journal, keys and a backup, and a saved plan. Returns its folder."""
+    from sloth.backup.places import FolderPlace
+
     from sloth.backup.catalogue import mark_verified
-    from sloth.backup.manifest import split_signature
-    from sloth.backup.storage import DirectoryLocation
+    from sloth.backup.manifest import split
 
     place = Path(tempfile.mkdtemp())
     world = standing(place, patch)
@@ -70,7 +71,7 @@ def cluster(out: Path, patch: pytest.MonkeyPatch) -> Path:
     must("state", "export", "record.json", "--show-secrets", "--yes")
     backups = place / "data/backups/shop"
     [manifest] = backups.glob("*.json")
-    mark_verified(DirectoryLocation(backups), split_signature(manifest.read_bytes()).manifest, 1797612896, 4.2)
+    mark_verified(FolderPlace(backups), split(manifest.read_bytes()).manifest, 1797612896, 4.2)
     return place
 
 
@@ -129,11 +130,11 @@ def after_a_restore(out: Path) -> None:
 
 def beside_the_record(place: Path) -> None:
     """The pointer of a record that has moved, and what maintenance runs remember on nodes."""
-    from sloth.model.maintenance_state import MaintenanceState
-    from sloth.state.move_pointer import build_pointer
+    from sloth.model.round_state import RoundState
+    from sloth.state.pointer import build_pointer
 
     (place / "pointer").write_bytes(build_pointer("shop", 7, "s3://team/state"))
-    halted = MaintenanceState(serial=3, at=1797612896, by="cp-1", updated=["cp-1"], halt="it is not Ready", halted_node="work-1")
+    halted = RoundState(serial=3, at=1797612896, by="cp-1", updated=["cp-1"], halt="it is not Ready", halted_node="work-1")
     (place / "round.json").write_bytes(halted.as_json())
 
 
@@ -147,15 +148,15 @@ def logins(place: Path) -> None:
 
 def backup_with_a_volume(place: Path) -> None:
     """The cluster's backup once more, with the copy of a volume as the release's script packs it."""
-    from sloth.backup.keys import append_signature
-    from sloth.backup.manifest import SCHEMA, split_signature
-    from sloth.backup.names import build_volume_filename
+    from sloth.backup.keys import sign
+    from sloth.backup.manifest import SCHEMA, split
+    from sloth.backup.names import volume_file
     from sloth.model.volume import VolumeCopy
     from tests.unit.backup.material import keys, line_with_volumes, pack_command
 
     folder = shutil.copytree(place / "data/backups/shop", place / "backup-with-volume")
     [manifest] = folder.glob("*Z.json")
-    signed = split_signature(manifest.read_bytes())
+    signed = split(manifest.read_bytes())
     with tempfile.TemporaryDirectory() as volume:
         Path(volume, "orders.txt").write_text("three orders")
         packed = subprocess.check_output(["sh", "-c", pack_command(volume, keys().certificate)])
@@ -164,7 +165,7 @@ def backup_with_a_volume(place: Path) -> None:
         claim="default/orders",
         node="work-1",
         path="/opt/local-path-provisioner/pv-orders",
-        file=build_volume_filename(signed.manifest.name, 1),
+        file=volume_file(signed.manifest.name, 1),
         size=len(packed),
         sha256=hashlib.sha256(packed).hexdigest(),
         taken=signed.manifest.taken,
@@ -179,13 +180,14 @@ def backup_with_a_volume(place: Path) -> None:
         volume_problems={copy.id: "its `after` hook failed"},
         volume_methods={copy.id: "command"},
     )
-    manifest.write_bytes(append_signature(line, keys().signing_key))
+    manifest.write_bytes(sign(line, keys().signing_key))
 
 
 def artifacts(place: Path) -> None:
     """A mirror of one file, `sloth.lock`, and what an interrupted `down` at a cloud has found unproven."""
-    from sloth.artifacts.index_format import Entry, dump_index
-    from sloth.pulumi import unproven_resources
+    from sloth.artifacts.entries import Entry, dump
+
+    from sloth.pulumi import doubts
 
     data = b"hello"
     sha256 = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
@@ -193,11 +195,11 @@ def artifacts(place: Path) -> None:
     entry = Entry(name="etcd", version="v3.6.8", kind="binary", file=file, size=len(data), sha256=sha256, origin="upstream")
     (place / "mirror" / file).parent.mkdir(parents=True)
     (place / "mirror" / file).write_bytes(data)
-    (place / "mirror/index.json").write_text(dump_index([entry]))
+    (place / "mirror/index.json").write_text(dump([entry]))
     (place / "pins/sloth.lock").parent.mkdir()
     components = {"components": {"v1.36.3": {"etcd": "3.6.8-0"}}}
-    (place / "pins/sloth.lock").write_text(dump_index([entry], {"hcloud": {"debian-13": "310557660"}}, components))
-    unproven_resources.save_unproven_keys(place / "engine", "sample-id", {("hcloud:index/server:Server", "43")})
+    (place / "pins/sloth.lock").write_text(dump([entry], {"hcloud": {"debian-13": "310557660"}}, components))
+    doubts.save(place / "engine", "sample-id", {("hcloud:index/server:Server", "43")})
 
 
 def main(out: Path) -> None:
@@ -218,10 +220,10 @@ def main(out: Path) -> None:
     beside_the_record(place)
     logins(place)
     backup_with_a_volume(place)
-    from sloth.state.lock_owner import make_current_owner
+    from sloth.state.owner import this_process
 
     lock = place / "data/clusters/shop/lock"
-    lock.write_bytes(make_current_owner("up").as_json())  # as a run leaves it that is killed
+    lock.write_bytes(this_process("up").as_json())  # as a run leaves it that is killed
     shutil.rmtree(out / "stored", ignore_errors=True)
     shutil.copytree(
         place, out / "stored", ignore=shutil.ignore_patterns("cache", "home", "logs", "guard", "*.guard", "spec-places")

@@ -8,13 +8,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from sloth.model.originals import Originals, with_originals
 from typer.testing import CliRunner
 
 from sloth import registry
 from sloth.cli.main import app
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
-from sloth.model.created_resources import CreatedResources, with_created_resources
 from sloth.model.record import DeployedImage, FailedDeploy, Record
 from sloth.model.secret import Secret
 from sloth.operations.nodes.update.actions import update_nodes
@@ -99,8 +99,8 @@ def other_fields(folder: Path, patch: pytest.MonkeyPatch) -> World:
     """Set the fields that only clouds, autoscaled pools, host set-up, maintenance, deploys and older clusters bring about."""
     world = World(folder, workers=1).install(patch)
     bring_up(world.options, yes=True)
-    record: Record = with_created_resources(
-        world.state.load(), "hcloud", CreatedResources.of(["work-1"], [("hcloud:index/server:Server", "42")])
+    record: Record = with_originals(
+        world.state.load(), "hcloud", Originals.of(["work-1"], [("hcloud:index/server:Server", "42")])
     )
     record = replace(record, predates_id=True, host_values={"0123456789abcdef": Secret("sample-agent-token")})
     record = replace(record, round_key=Secret("sample-round-key"), round_public_key="ssh-ed25519 sample")

@@ -8,12 +8,13 @@ from pathlib import Path
 import pytest
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.selection import chosen, with_defaults
+from sloth.addon_manager.selection import chosen
 from sloth.artifacts.blob_store import Store
 from sloth.artifacts.http_download import Http
 from sloth.artifacts.index_format import parse_index
 from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.provisioning import ensure_artifacts
+from sloth.config.default_addons import with_defaults
 from sloth.errors import StateError
 from sloth.model.artifact import Delivery
 from sloth.model.record import Record

@@ -14,6 +14,8 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import Client
+from sloth.operations.micro.images import delivery
+from sloth.runtime import managed
 from sloth.testing.kube import FakeKube
 from tests.applications.kube.application import BUNDLED
 from tests.applications.kube.rollouts import RolloutRunner
@@ -37,6 +39,11 @@ def save_objects(server, file):
     """Write all objects of the server, including their field managers."""
     rows = [[key, item] for key, item in sorted(server.state.objects.items())]
     file.write_text("[\n" + ",\n".join(map(json.dumps, rows)) + "\n]\n")
+
+
+def _find_name(module, current, released):
+    """Return the name that this checkout uses for something that was renamed after the release."""
+    return current if hasattr(module, current) else released
 
 
 def _add_defaults(item):
@@ -95,7 +102,7 @@ def open_cloud(server, patch):
             cloud.spec = loaded.spec
             return cloud
 
-        patch.setattr("sloth.runtime.managed.build_managed_service", connect)
+        patch.setattr(managed, _find_name(managed, "build_managed_service", "engine_service"), connect)
         yield cloud
 
 
@@ -108,7 +115,7 @@ def enter_project(folder, server, patch):
         return images | {role: create_base(folder, role) for role in roles}
 
     patch.setattr("sloth.operations.micro.deployment.release.build_images", build)
-    patch.setattr("sloth.operations.micro.images.delivery.RegistryDelivery.deliver", lambda *_: 0)
+    patch.setattr(getattr(delivery, _find_name(delivery, "RegistryDelivery", "ToRegistry")), "deliver", lambda *_: 0)
     (folder / "kubeconfig").write_text(json.dumps(kubeconfig(server)))
     patch.setenv("KUBECONFIG", str(folder / "kubeconfig"))
     patch.chdir(folder / "shop")

@@ -48,7 +48,7 @@ def read_codes(value, path):
         return [*read_codes(value.body, path), *read_codes(value.orelse, path)]
     text = ast.unparse(value)
     assert text in COMPUTED, f"{path.name}:{value.lineno}: write the code as a literal"
-    assert text != "code" or path.name in ("finding.py", "rule.py"), f"{path.name}:{value.lineno}: write the code as a literal"
+    assert text != "code" or path.name in ("finding.py", "rules.py"), f"{path.name}:{value.lineno}: write the code as a literal"
     return COMPUTED[text]
 
 

@@ -15,6 +15,7 @@ from sloth.mesh.node_steps import SCRIPT, UNIT
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Step
+from sloth.node_setup import file_templates, systemd_unit
 from tests.mesh.lab import Lab
 from tests.runner.suites import ROOT
 
@@ -33,7 +34,10 @@ def pod_network_steps(node: Node, cluster: Cluster, commit: str) -> list[Step]:
         return re.sub("@([A-Z_]+)@", lambda found: values[found[1]], _file(commit, f"sloth/node_setup/files/{name}"))
 
     old = ModuleType(f"network_{commit}")
-    exec(_file(commit, "sloth/node_setup/pod_network.py"), vars(old))
+    with pytest.MonkeyPatch.context() as patch:  # it imports two modules by their former names
+        patch.setitem(sys.modules, "sloth.node_setup.text", file_templates)
+        patch.setitem(sys.modules, "sloth.node_setup.unit", systemd_unit)
+        exec(_file(commit, "sloth/node_setup/network.py"), vars(old))
     vars(old)["HOSTING"] = SimpleNamespace(text=render)
     return old.pod_network_steps(node, cluster)
 

@@ -44,10 +44,10 @@ from tests.realistic_lab.network import Network, run
 _DRIVER = """
 import dataclasses, os, runpy, socket, sys
 from sloth.clouds import public_address
-from sloth.runtime import cloud_engine
+from sloth.runtime import pulumi
 cgroup = sys.argv.pop(1)
 
-def make_machines(*args, make=cloud_engine.cloud_machines, **options):
+def make_machines(*args, make=pulumi.cloud_machines, **options):
     from sloth import registry
     local = sys.modules[type(registry.provider("local")).__module__ + ".profile"]
     profile = dataclasses.replace(local.profile(cgroup, baked=False), quick_start=False)
@@ -63,7 +63,7 @@ def resolve_in_lab(host, *args, resolve=socket.getaddrinfo, **options):
     assert host in (None, "localhost") or host.startswith(("127.", "10.", "198.18.")), host
     return resolve(host, *args, **options)
 
-cloud_engine.cloud_machines = make_machines
+pulumi.cloud_machines = make_machines
 socket.getaddrinfo = resolve_in_lab
 public_address.ask = lambda services: os.environ["LAPTOP_ADDRESS"] + "/32"  # a node has no reason to ask
 runpy.run_module("sloth", run_name="__main__")

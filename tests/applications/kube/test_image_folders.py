@@ -270,8 +270,8 @@ def test_drain_inspects_an_image_without_a_shell_from_the_last_release(app, busy
 def test_pod_of_the_last_release_stays_until_an_edit_and_its_files_stop_that_edit(app, storage, monkeypatch):
     forget_folders(app)
     is_written = {"/data": True}
-    for module in ("losses", "addon"):
-        monkeypatch.setattr(f"sloth.applications.{module}.find_unkept_folders", lambda *_: is_written)
+    for module in ("deploy_losses", "deploy"):
+        monkeypatch.setattr(f"sloth.applications.{module}.find_unpersisted_volumes", lambda *_: is_written)
     assert up(app.world)["changed_addons"] == []
     app.write(memory="200Mi")
     with pytest.raises(SlothError, match="destroys data") as refused:

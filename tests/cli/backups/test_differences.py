@@ -244,14 +244,15 @@ def test_scripts_of_the_release_on_one_node_give_full_copies(shop, folder, data,
     assert data("backup verify")["state"] == "whole"
 
 
+# It runs in that release's checkout: leave its names when modules move.
 RELEASED_CODE = """
 import json, sys, time
 from pathlib import Path
 from sloth.backup import catalogue, pruning
 from sloth.backup.inventory import Inventory
-from sloth.backup.storage import FolderPlace
-from sloth.backup.state_entries import Keys, with_keys
-from sloth.cluster.volume_restore.backup_choice import Copies
+from sloth.backup.places import FolderPlace
+from sloth.backup.record import Keys, with_keys
+from sloth.cluster.claims.copies import Copies
 from sloth.errors import SlothError
 from sloth.model.record import Record
 from sloth.model.secret import Secret

@@ -16,7 +16,7 @@ from sloth.operations.health import drift_action
 from tests.clouds.fakes.hcloud import Fake
 from tests.clouds.fakes.zones import ZONE
 
-PHASES = ("Leases", "Preflight", "Machines", "MachineDrift", "Dns", "NameDrift")
+PHASES = ("Leases", "Preflight", "Machines", "MachineDrift", "Dns", "DnsDrift")
 SPEC = {
     "access": {"ssh": ["198.51.100.7/32"], "api": ["198.51.100.7/32"]},
     "providers": {"hcloud": {"size": "cx23", "location": "fsn1"}},

@@ -23,7 +23,7 @@ def site(shop, name, monkeypatch):
     for variable, value in {**shop.env, "PYTHONPATH": str(ROOT)}.items():
         if variable != "TMPDIR":  # too long for Chromium's socket
             monkeypatch.setenv(variable, value)
-    for function in ("price_list", "monthly_price"):  # they would ask the real cloud
+    for function in ("price_list", "fetch_monthly_price"):  # they would ask the real cloud
         monkeypatch.setattr(f"sloth.runtime.price_list.{function}", lambda *_: None)
     monkeypatch.setattr(commands, "PROGRAM", (sys.executable, "-m", "tests.managed.services.driver", name))
     monkeypatch.chdir(shop.folder / "tmp")

@@ -49,7 +49,7 @@ _OFFER = Catalogue(locations=frozenset(), images={}, sizes={"cx23": Size(name="c
 
 def _import_ahead():
     """Import once what each forked command would otherwise import itself."""
-    for package in ("applications", "backup", "catalogue", "cluster", "health", "operations", "phases", "runtime", "cli.app"):
+    for package in ("applications", "backup", "addon_manager", "cluster", "health", "operations", "phases", "runtime", "cli.app"):
         for module in pkgutil.walk_packages(importlib.import_module(f"sloth.{package}").__path__, f"sloth.{package}."):
             if ".micro" not in module.name:
                 importlib.import_module(module.name)

@@ -36,7 +36,8 @@ def clouds(world, monkeypatch):
     world.machines.preflight = lambda new, *_: {name: {"size": "any", "location": "fsn1"} for name in new}
     monkeypatch.setattr(registry, "provider", provider)
     monkeypatch.setattr(machines, "cloud_machines", lambda *_, **__: world.machines)
-    for name, value in {"query_offer": lambda *_: offer, "install_engine": lambda _: None, "SURVEY": 0.0, "RETRY": 0.0}.items():
+    replaced = {"query_catalogue": lambda *_: offer, "ensure_pulumi_installed": lambda _: None, "SURVEY": 0.0, "RETRY": 0.0}
+    for name, value in replaced.items():
         monkeypatch.setattr(worker, name, value)
     return world
 

@@ -56,7 +56,7 @@ class World:
 
 
 class Stack:
-    """Takes the place of EngineStack; what is not defined here may not be called."""
+    """Takes the place of PulumiStack; what is not defined here may not be called."""
 
     def __init__(self, folder, world, name="toy"):
         self.name, self.world = name, world
@@ -202,7 +202,7 @@ CLOUD = ToyCloud()
 
 
 class Stacks:
-    """Takes the place of EngineStack's class: one Stack for each name, kept between runs. Deletions can be refused."""
+    """Takes the place of PulumiStack's class: one Stack for each name, kept between runs. Deletions can be refused."""
 
     def __init__(self, folder, world):
         self.folder, self.world = folder, world

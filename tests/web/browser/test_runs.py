@@ -142,7 +142,7 @@ def test_backups_show_their_volumes_the_answer_of_status_and_the_last_drill(monk
     with serve_toys(monkeypatch, tmp_path) as toys:
         shop, state = Shop(tmp_path / "shop", "demo"), toys.world.state
         for module in ("sloth.backup.recent", "sloth.runtime.backup_location"):
-            monkeypatch.setattr(f"{module}.place_of", lambda *_: shop.place)
+            monkeypatch.setattr(f"{module}.open_backup_location", lambda *_: shop.place)
         name = shop.store(1)
         shop.store(2, with_claim=False)
         drill = LastDrill(name=name, taken=1, at=int(shop.now), seconds=9, outcome="failed", volumes=1, problem="db is empty")

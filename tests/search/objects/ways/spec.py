@@ -17,7 +17,7 @@ def create_world(trial):
     trial.world = AddonWorld(trial.folder, workers=0).install(patch)
     connect(patch, cluster.connection.server, cluster.folder, cluster.token)
     patch.setattr(threads, "time", clock)  # deletions wait for real controllers
-    for limit in ("PATIENCE", "INSISTING"):
+    for limit in ("WARN_TIMEOUT", "FAIL_TIMEOUT"):
         patch.setattr(f"sloth.addon_manager.installer.{limit}", 0.0)
     patch.setattr("sloth.addon_manager.installer.await_object", lambda *_, **__: None)  # no pod becomes ready
 
