@@ -84,7 +84,7 @@ def test_no_hint_hides_a_command_behind_a_sentence():
 
 
 def test_no_hint_redirects_into_a_spec():
-    """Only `advise_first_spec` may, which looks first."""
+    """Only `suggest_init_command` may, which looks first."""
     assert [(where, text) for where, text in ALL if re.search(r"> *\S*\.ya?ml|sloth (init|config).* > ", text)] == []
 
 

@@ -185,11 +185,9 @@ def test_no_module_opens_the_state_by_the_option():
     """Each must ask `state_address`, or it misses `spec.state` and the pointer."""
     root = Path(package.__file__).parent
     texts = {str(path.relative_to(root)): path.read_text() for path in root.rglob("*.py")}
-    opens = re.compile(
-        r"(engine_state|_engine|engine_of|cloud_machines|state_at|parse_url)\((?:[^()]|\([^()]*\))*options\.state\b"
-    )
+    opens = re.compile(r"(_pulumi_\w+|cloud_machines|open_state_store|parse_url)\((?:[^()]|\([^()]*\))*options\.state\b")
     assert [name for name, text in texts.items() if "options.state" in text and opens.search(text)] == []
-    assert {name for name, text in texts.items() if " state_at(" in text} == {
+    assert {name for name, text in texts.items() if " open_state_store(" in text} == {
         "state/backends.py",
         "runtime/spec.py",
         "runtime/state_move.py",

@@ -21,7 +21,7 @@ from sloth.ssh.session import SshSession
 from sloth.state.file_store import StateFile
 
 # Besides the first ones, which lead up to the inspection.
-_KEPT = ("Dns", "RemoveNodes", "Mesh", "Guests", "CloseInvitations")
+_KEPT = ("Dns", "RemoveNodes", "Mesh", "SetUpLinksAndClients", "CloseInvitations")
 KILLED = 137
 _list_all_phases = up.list_up_phases
 

@@ -15,11 +15,18 @@ from sloth.mesh.node_steps import SCRIPT, UNIT
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Step
-from sloth.node_setup import file_templates, systemd_unit
 from tests.mesh.lab import Lab
 from tests.runner.suites import ROOT
 
 LAYOUTS = {"47d5082": SHARED, "aeb5ac0c": OWN}
+# The released module imports the current code, in which these have other names.
+_RENAMED = {
+    "node_setup.marks": "node_setup.node_markers",
+    "node_setup.text": "node_setup.file_templates",
+    "node_setup.unit": "node_setup.systemd_unit",
+    "bypasses_filter": "may_bypass_nftables",
+    "may_have_table": "may_have_kube_proxy_table",
+}
 
 
 def _file(commit: str, path: str) -> str:
@@ -34,10 +41,10 @@ def pod_network_steps(node: Node, cluster: Cluster, commit: str) -> list[Step]:
         return re.sub("@([A-Z_]+)@", lambda found: values[found[1]], _file(commit, f"sloth/node_setup/files/{name}"))
 
     old = ModuleType(f"network_{commit}")
-    with pytest.MonkeyPatch.context() as patch:  # it imports two modules by their former names
-        patch.setitem(sys.modules, "sloth.node_setup.text", file_templates)
-        patch.setitem(sys.modules, "sloth.node_setup.unit", systemd_unit)
-        exec(_file(commit, "sloth/node_setup/network.py"), vars(old))
+    source = _file(commit, "sloth/node_setup/network.py")
+    for released, current in _RENAMED.items():
+        source = source.replace(released, current)
+    exec(source, vars(old))
     vars(old)["HOSTING"] = SimpleNamespace(text=render)
     return old.pod_network_steps(node, cluster)
 

@@ -38,7 +38,7 @@ def fake(tool, tmp_path, monkeypatch):
     monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
     monkeypatch.setenv("HCLOUD_TOKEN", "hcloud-token-k2Jx81q")
     monkeypatch.setattr(Command, "fetches", False)
-    for module, name in ((dry_run, "list_phases"), (run_batches, "list_phases"), (drift_action, "phases")):
+    for module, name in ((dry_run, "list_phases"), (run_batches, "list_phases"), (drift_action, "drift_phases")):
         monkeypatch.setattr(module, name, without_nodes(getattr(module, name)))
     fake = Fake()
     with fake.serve() as attached:
