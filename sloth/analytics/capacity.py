@@ -59,7 +59,7 @@ class Failure:
 
 
 @dataclass(frozen=True, kw_only=True)
-class NodeCapacity:
+class Room:
     """The number of additional pods that fit on a node. `limit` names what prevents another pod."""
 
     node: str
@@ -72,7 +72,7 @@ class Fit:
     """The number of additional pods that fit. If a ResourceQuota is the tighter limit, `quota` names that quota."""
 
     count: int
-    nodes: list[NodeCapacity]
+    nodes: list[Room]
     quota: str
 
 
@@ -180,9 +180,7 @@ def count_fitting_pods(snapshot: Snapshot, pod: Pod, quotas: Sequence[Object] = 
             if not filters.find_obstacle(snapshot.nodes[name]):
                 filters.add(snapshot.nodes[name])
                 counts[name] += 1
-    rooms = [
-        NodeCapacity(node=name, count=count, limit=filters.find_obstacle(snapshot.nodes[name])) for name, count in counts.items()
-    ]
+    rooms = [Room(node=name, count=count, limit=filters.find_obstacle(snapshot.nodes[name])) for name, count in counts.items()]
     count, quota = min([(before, ""), *(each for quota in quotas for each in _count_pods_within_quota(quota, pod))])
     return Fit(count=count, nodes=rooms, quota=quota)
 

@@ -15,7 +15,7 @@ from sloth.analytics.cost import Grouping
 from sloth.analytics.usage_history import DAY, HOUR
 from sloth.assistant.insights.cluster_data import Evidence
 from sloth.assistant.insights.cost import report_cost
-from sloth.assistant.insights.findings import Finding, Report, SeriesForecast, add_plans
+from sloth.assistant.insights.findings import Finding, Outlook, Report, add_plans
 from sloth.assistant.insights.report_format import (
     format_amount,
     format_cost,
@@ -109,7 +109,7 @@ def _draw_finding_chart(finding: Finding, signs: ChartSymbols) -> Iterator[str]:
     yield from (f"{label:>{max(map(len, labels))}} {row}" for label, row in zip(labels, rows, strict=True))
 
 
-def _format_forecast_table(outlooks: list[SeriesForecast], signs: ChartSymbols) -> list[str]:
+def _format_forecast_table(outlooks: list[Outlook], signs: ChartSymbols) -> list[str]:
     rows = [("NODE", "WHAT", "USED", "FULL AT", "", "FORECAST")]
     for each in outlooks[:_MAX_ROWS]:
         amounts = (format_amount(value, each.chart.unit) for value in (each.used, each.chart.limit))

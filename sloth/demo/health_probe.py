@@ -31,7 +31,7 @@ from sloth.health.cluster_view import ADDONS, MEMBERS, STATUS, View
 from sloth.health.observation import Observation, Site, Visit
 from sloth.health.probe import build_probe_result
 from sloth.model.facts import Facts
-from sloth.model.finding import ObjectRef
+from sloth.model.finding import Part
 from sloth.model.node import Lease, Node
 from sloth.model.node import Machine as NodeMachine
 from sloth.model.record import Record
@@ -111,7 +111,7 @@ def _observe_application(objects: Sequence[Object], now: datetime) -> Observatio
     pods = [item for item in objects if item["kind"] == "Pod"]
     workloads = {identify_workload(item): item for item in objects if item["kind"] != "Pod"}
     deployments = {about: item for about, item in workloads.items() if about.kind == "Deployment"}
-    site = deployments.get(ObjectRef("Deployment", NAME, NAME))
+    site = deployments.get(Part("Deployment", NAME, NAME))
     visit = Visit(status=200) if site and _count_ready_replicas(site) else Visit(status=503, failure="responds with 503")
     rollouts = [check_rollout(NAME, about, item, select_live_pods(item, pods), now) for about, item in deployments.items()]
     return Observation(

@@ -33,7 +33,7 @@ from sloth.kube.applying.inventory import members
 from sloth.kube.workloads.object_health import evaluate_ready_count
 from sloth.kube.workloads.problems import SEVERITIES
 from sloth.kube.workloads.view import Map, part, text
-from sloth.model.finding import Finding, ObjectRef, create_evidence
+from sloth.model.finding import Finding, Part, create_evidence
 from sloth.model.record import Record
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec
@@ -173,7 +173,7 @@ def _list_missing_parts(view: View, name: str, listed: str) -> list[str]:
     seen = view.applications.get(name)
     if not seen or seen.error:
         return []
-    applied = [ObjectRef(entry.kind, entry.namespace, entry.name) for entry in members({"data": {"members": listed}})]
+    applied = [Part(entry.kind, entry.namespace, entry.name) for entry in members({"data": {"members": listed}})]
     return [f"{each.kind} {each.name}" for each in applied if each.kind in PART_KINDS and each not in seen.objects]
 
 
@@ -189,7 +189,7 @@ def _list_missing_workloads(listed: str, workloads: Sequence[Workload]) -> list[
 
 
 def _check_workload(view: View, workload: Workload) -> Iterator[Finding]:
-    title, about = f"{workload.kind} {workload.name}", ObjectRef(workload.kind, workload.namespace, workload.name)
+    title, about = f"{workload.kind} {workload.name}", Part(workload.kind, workload.namespace, workload.name)
     wanted, ready = int(workload.wanted or 0), int(workload.ready or 0)
     if not wanted and not _can_have_no_pods(view, workload):
         summary = f"{title} was scaled to 0"

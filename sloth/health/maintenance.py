@@ -24,7 +24,7 @@ _OVERDUE = 3600  # seconds
 
 
 @dataclass(frozen=True, kw_only=True)
-class MaintenanceSummary:
+class Rounds:
     """The time of the last maintenance run and the start of the next window, in Unix seconds, or null."""
 
     last_round: int | None
@@ -45,7 +45,7 @@ def is_updating_hosts(view: View) -> bool:
     return find_unfinished_job(view.record) == "os" and is_recent and state.jobs[:1] == ["os"] and not state.halt
 
 
-def describe_maintenance_runs(view: View) -> MaintenanceSummary | None:
+def describe_maintenance_runs(view: View) -> Rounds | None:
     """Return the maintenance status for `status` and the web UI; None if the cluster has no maintenance runs."""
     state, maintenance = read_maintenance_state(view), view.spec.maintenance
     if not (view.spec.has_rounds or state.at):
@@ -57,7 +57,7 @@ def describe_maintenance_runs(view: View) -> MaintenanceSummary | None:
         parts.append(f"window open until {_format_time(start + maintenance.duration)}")
     if next_window := maintenance.find_next_window(view.now) if maintenance else None:
         parts.append(f"next window {_format_time(next_window)}")
-    return MaintenanceSummary(last_round=state.at or None, by=state.by, next_window=next_window, summary=", ".join(parts))
+    return Rounds(last_round=state.at or None, by=state.by, next_window=next_window, summary=", ".join(parts))
 
 
 def summarize_maintenance(view: View) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from sloth.health.request_counts import Tally
-from sloth.model.finding import Finding, ObjectRef
+from sloth.model.finding import Finding, Part
 from sloth.model.record import Deploy, FailedDeploy
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ class Process:
 
     role: str  # `web`, `worker`, `job` or `database`
     name: str  # for `sloth app logs --process`: `web`, `db`, or the name of a worker or job in the spec
-    about: ObjectRef
+    about: Part
     image: str  # that the workload asks for, without a pinned digest
     state: str  # `1 of 2 ready`, `no pods`, `suspended`, or the schedule of a job
     last_run: str = ""  # of a job: `running`, `succeeded` or `failed`; empty if no run is known
@@ -91,13 +91,13 @@ class Observation:
     deployed_at: int = 0  # of the last complete deploy, by the same clock
     failure: FailedDeploy | None = None  # of a deploy that did not write the state
     site: Site | None = None
-    objects: Collection[ObjectRef] = ()  # all that exist
+    objects: Collection[Part] = ()  # all that exist
     jobs: Mapping[str, str] = field(default_factory=dict)  # CronJob -> its last Job if that has failed, else ""
-    parts: Sequence[ObjectRef] = ()  # its workloads, and a database that it shares with other applications
+    parts: Sequence[Part] = ()  # its workloads, and a database that it shares with other applications
     processes: Sequence[Process] = ()  # the states of those parts
     claims: Sequence[str] = ()  # NAMESPACE/NAME of the PVCs of those parts
     deploys: Sequence[Deploy] = ()  # the oldest first
-    archivers: Sequence[ObjectRef] = ()  # the StatefulSets among those parts whose databases run on replicas
+    archivers: Sequence[Part] = ()  # the StatefulSets among those parts whose databases run on replicas
     faults: Sequence[Finding] = ()  # of those parts, as far as the count of ready pods does not show them
     second_ingresses: Sequence[Finding] = ()
     error: str = ""  # why it could not be read completely

@@ -14,7 +14,7 @@ from sloth.health.applications.verdict import Verdict
 from sloth.health.backups import describe_backups, explain_restore_risk
 from sloth.health.cluster_view import View
 from sloth.health.etcd import count_spare_members, find_leader_name, read_members
-from sloth.health.maintenance import MaintenanceSummary, describe_maintenance_runs
+from sloth.health.maintenance import Rounds, describe_maintenance_runs
 from sloth.health.mesh import find_relayed_pairs, list_pair_rows, list_reported_pairs
 from sloth.health.nodes import read_readiness
 from sloth.health.report import assess_health
@@ -108,7 +108,7 @@ class Probe:
     backup_protected: bool = False  # the backups could be restored today, without this machine
     backup_risk: Check | None = None  # why not, if no finding or risk says so
     last_drill: LastDrill | None = None
-    maintenance: MaintenanceSummary | None = None
+    maintenance: Rounds | None = None
     service: str = ""  # of a managed cluster, which is asked through its API and has no mesh: `Amazon EKS`
     applications: list[Verdict] = field(default_factory=list)
 

@@ -29,7 +29,7 @@ TRANSFER = "Transfer"  # `phase` of a `progress` in bytes that is shown whether 
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
-class BlockingPod:
+class HeldPod:
     """A pod that blocks a drain, or that blocked it earlier."""
 
     pod: str  # namespace/name
@@ -57,10 +57,10 @@ class PodNote(Activity):
     """A drain's progress note about a pod. It is a `str`, because callers of `drain` pass any function that takes a string."""
 
     __slots__ = ("held",)
-    held: BlockingPod
+    held: HeldPod
 
     @classmethod
-    def about(cls, held: BlockingPod, text: str) -> PodNote:
+    def about(cls, held: HeldPod, text: str) -> PodNote:
         note = cls(text)
         note.held = held
         return note
@@ -81,7 +81,7 @@ class Event:
     done: float = 0
     total: float = 0
     at: float = field(default_factory=time.time)  # Unix seconds
-    held: BlockingPod | None = None  # of a drain's note
+    held: HeldPod | None = None  # of a drain's note
 
 
 class EventListener(Protocol):

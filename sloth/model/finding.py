@@ -24,7 +24,7 @@ class Evidence:
 
 
 @dataclass(frozen=True)
-class ObjectRef:
+class Part:
     """A Kubernetes object of an application. `kind` is written as in `Deployment`."""
 
     kind: str
@@ -48,7 +48,7 @@ class Finding:
     fix: Mend | None = None  # becomes a plan or a button
     hint: str = ""  # what to type next
     nodes: tuple[str, ...] = ()  # if all of these are down, it only follows from that
-    about: ObjectRef | None = None  # the object in which the cause shows
+    about: Part | None = None  # the object in which the cause shows
     brief: str = ""  # a few words for a list of applications, as in `Responds with 200`
     follows: str = ""  # the code of the finding that causes this one
     endangers_restore: bool = True  # for the area `backup`, as its rule declares

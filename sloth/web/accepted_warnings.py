@@ -23,7 +23,7 @@ from sloth.fleet.scope import Scope
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.non_api_changes import describe_change, log_change
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 
 NAMESPACE, NAME = "kube-system", "sloth-accepted-warnings"
 _ACCEPTANCE_LIFETIME = timedelta(days=90)

@@ -17,7 +17,7 @@ from starlette.exceptions import HTTPException
 
 from sloth import __version__
 from sloth.web import metrics
-from sloth.web.error_responses import Failure, register_error_handlers
+from sloth.web.failures import Failure, register_error_handlers
 from sloth.web.login.stream_expiry import StreamExpiryMiddleware
 from sloth.web.openapi import Api
 from sloth.web.route_dependencies import enforce_request_limits

@@ -14,7 +14,7 @@ from starlette.datastructures import State
 from sloth.files.msgspec_types import prepare
 from sloth.kube import AsyncClient
 from sloth.web.callers import Caller
-from sloth.web.error_responses import build_validation_error
+from sloth.web.failures import build_validation_error
 from sloth.web.server import Server
 
 T = TypeVar("T")

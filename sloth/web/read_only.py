@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from starlette.requests import HTTPConnection
 
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 
 # Routes that are no GET and change nothing. A new route is refused until it is named here.
 # Creating a token is not among them: the token would also work at a later server without --read-only.

@@ -18,7 +18,7 @@ from sloth.fleet import ClusterInfo
 from sloth.fleet.scope import Scope, open_scope
 from sloth.kube import AsyncClient
 from sloth.web.callers import CURRENT_CALLER, Caller
-from sloth.web.error_responses import Refusal, build_not_logged_in_error
+from sloth.web.failures import Refusal, build_not_logged_in_error
 from sloth.web.read_only import require_read_only_request
 from sloth.web.server import Server
 

@@ -15,7 +15,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from sloth.errors import SlothError
 from sloth.model.guessable_secrets import work_for_member
-from sloth.web.error_responses import MAX_BODY_BYTES, Refusal, build_error_response, build_too_large_error
+from sloth.web.failures import MAX_BODY_BYTES, Refusal, build_error_response, build_too_large_error
 from sloth.web.login.logins import Logins
 
 # Trusted Types make the browser refuse `innerHTML`, so no text of a cluster can become markup. The nonce is for the style

@@ -12,7 +12,7 @@ from sloth.health.addons import name_owning_entry
 from sloth.health.applications.rules import CERTIFICATE_CODES, JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
 from sloth.health.applications.verdict import Fault, Verdict
 from sloth.kube.wire import Object
-from sloth.model.finding import ObjectRef
+from sloth.model.finding import Part
 from sloth.model.severity import Severity
 
 _JUDGED_KINDS = ("Deployment", "StatefulSet", "CronJob", "Service", "Ingress")
@@ -39,7 +39,7 @@ async def examine_applications(reader: Reader, items: Sequence[Object]) -> list[
     return [part_to_target(fault.about) for fault in faults if fault.about]
 
 
-def part_to_target(part: ObjectRef) -> Target:
+def part_to_target(part: Part) -> Target:
     """Convert an application's part into a Target that can be diagnosed."""
     resource = find_builtin_resource(part.kind)
     return Target(resource.full_name if resource else part.kind, part.namespace, part.name)
@@ -64,7 +64,7 @@ def apply_verdicts(found: Sequence[Cause], verdicts: Sequence[Verdict], *, is_ro
         for fault in reversed(verdict.faults):
             if fault.severity != "unknown":
                 causes = _merge_causes_into_fault(
-                    causes, fault, fault.about or ObjectRef("Deployment", verdict.namespace, verdict.name)
+                    causes, fault, fault.about or Part("Deployment", verdict.namespace, verdict.name)
                 )
     return causes
 
@@ -85,15 +85,15 @@ def _cap_causes_by_verdict(causes: Sequence[Cause], verdict: Verdict) -> list[Ca
     """Cap the severity of a faulty application's causes at its verdict. Drop causes that only repeat that a part is missing."""
     if verdict.severity not in ("warning", "critical"):
         return list(causes)
-    own = {*map(str, verdict.parts), *(str(ObjectRef(kind, verdict.namespace, verdict.name)) for kind in ("Service", "Ingress"))}
-    own.add(str(ObjectRef("Service", verdict.namespace, f"{verdict.name}-db")))
+    own = {*map(str, verdict.parts), *(str(Part(kind, verdict.namespace, verdict.name)) for kind in ("Service", "Ingress"))}
+    own.add(str(Part("Service", verdict.namespace, f"{verdict.name}-db")))
     repeated = _AFTER_DELETION if any(fault.code == "addon-missing" for fault in verdict.faults) else ()
     limit = Severity[verdict.severity.upper()]
     kept = [each for each in causes if not (each.subject in own and each.code in repeated)]
     return [replace(each, severity=min(each.severity, limit)) if each.subject in own else each for each in kept]
 
 
-def _merge_causes_into_fault(causes: Sequence[Cause], fault: Fault, about: ObjectRef) -> list[Cause]:
+def _merge_causes_into_fault(causes: Sequence[Cause], fault: Fault, about: Part) -> list[Cause]:
     subject, affected = str(about), [str(part) for part in fault.affects]
     own = [each for each in causes if subject in (each.subject, *each.affects)] if fault.code in _TRACED else []
     lead = next((each for each in own if each.weight != "suspicion"), None)

@@ -35,7 +35,7 @@ class Chart:
 
 
 @dataclass(frozen=True, kw_only=True)
-class SeriesForecast:
+class Outlook:
     """The forecast for one series. `what` is `disk`, `inodes`, `memory`, `pods`, `etcd` or `claim`.
 
     For a PVC, `claim` is NAMESPACE/NAME and `node` is empty. `urgent` means that the resource may be full within a week.
@@ -81,7 +81,7 @@ class Report:
     findings: list[Finding] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     sources: list[str] = field(default_factory=list)
-    outlooks: list[SeriesForecast] = field(default_factory=list)
+    outlooks: list[Outlook] = field(default_factory=list)
     failures: list[Failure] = field(default_factory=list)
     fit: Fit | None = None
 

@@ -21,7 +21,7 @@ from sloth.analytics.usage_limits import (
 from sloth.assistant.insights.claims import build_expansion_fix, find_claim_usage
 from sloth.assistant.insights.cluster_data import Evidence, RecordedCluster, UsageHistory
 from sloth.assistant.insights.common_fixes import build_add_nodes_fix, build_rollout_fix
-from sloth.assistant.insights.findings import Chart, Report, SeriesForecast, Unit
+from sloth.assistant.insights.findings import Chart, Outlook, Report, Unit
 from sloth.assistant.insights.report_format import format_amount, format_series_name, format_time_until_full
 from sloth.kube import EVERYWHERE
 from sloth.kube.resource import format_object_key
@@ -75,7 +75,7 @@ async def report_forecasts(evidence: Evidence) -> Report:
 
 def _forecast_nodes(
     past: UsageHistory, nodes: Mapping[str, Object], recorded: RecordedCluster | None, now: float
-) -> Iterator[SeriesForecast]:
+) -> Iterator[Outlook]:
     quota = find_etcd_quota(recorded.spec) if recorded else ETCD_QUOTA
     for name, history in past.history.nodes.items():
         if nodes and name not in nodes:  # Prometheus remembers nodes that are gone
@@ -98,14 +98,14 @@ def _forecast_nodes(
                 yield replace(_build_series_forecast(what, series, limit, now), node=name, mount=mount)
 
 
-def _forecast_claims(past: UsageHistory, claims: Mapping[str, Object], now: float) -> Iterator[SeriesForecast]:
+def _forecast_claims(past: UsageHistory, claims: Mapping[str, Object], now: float) -> Iterator[Outlook]:
     for name, claim in claims.items():
         series = find_claim_usage(claim, past.history)
         if series.total and series.points and series.points[-1][0] > now - 7 * DAY:
             yield replace(_build_series_forecast("claim", series, series.total, now), claim=name)
 
 
-def _build_series_forecast(what: str, series: Series, limit: float, now: float) -> SeriesForecast:
+def _build_series_forecast(what: str, series: Series, limit: float, now: float) -> Outlook:
     """Forecast one series, and chart the forecast's input: the daily peaks, or the last two days if growth is rapid."""
     forecast = forecast_time_to_limit(series.points, limit, now)
     if forecast.hours is None:
@@ -114,16 +114,16 @@ def _build_series_forecast(what: str, series: Series, limit: float, now: float) 
         shown = {round(at): value for at, value in series.points if at > now - 2 * DAY}
     chart = Chart(unit=_UNITS.get(what, "bytes"), times=[*shown], values=[*shown.values()], limit=limit)
     urgent = forecast.state in ("full", "filling") and (forecast.early or 0) <= _URGENT_DAYS
-    return SeriesForecast(node="", what=what, mount="", used=series.points[-1][1], forecast=forecast, chart=chart, urgent=urgent)
+    return Outlook(node="", what=what, mount="", used=series.points[-1][1], forecast=forecast, chart=chart, urgent=urgent)
 
 
-def _rank_by_urgency(outlook: SeriesForecast) -> tuple[bool, float, float, str]:
+def _rank_by_urgency(outlook: Outlook) -> tuple[bool, float, float, str]:
     forecast = outlook.forecast
     days = (forecast.likely or HORIZON + 1) if forecast.hours is None else forecast.hours / 24
     return forecast.state != "full", days, -outlook.used / outlook.chart.limit, outlook.node
 
 
-def _describe_usage(outlook: SeriesForecast, meaning: str, *, is_disk: bool) -> str:
+def _describe_usage(outlook: Outlook, meaning: str, *, is_disk: bool) -> str:
     forecast, unit, growth = outlook.forecast, outlook.chart.unit, ""
     if forecast.per_day and forecast.hours is not None:
         growth = f", and lately it grows by {format_amount(forecast.per_day / 24, unit)} an hour"
@@ -133,7 +133,7 @@ def _describe_usage(outlook: SeriesForecast, meaning: str, *, is_disk: bool) -> 
     return f"{format_amount(outlook.used, unit)} {use}{growth}; at {format_amount(outlook.chart.limit, unit)} {meaning}"
 
 
-def _add_claim_finding(report: Report, outlook: SeriesForecast, claim: Object, classes: Sequence[Object]) -> None:
+def _add_claim_finding(report: Report, outlook: Outlook, claim: Object, classes: Sequence[Object]) -> None:
     fix, remark = build_expansion_fix(claim, classes)
     report.add(
         "forecast-claim",
@@ -149,7 +149,7 @@ def _add_claim_finding(report: Report, outlook: SeriesForecast, claim: Object, c
 
 
 def _add_node_finding(
-    report: Report, outlook: SeriesForecast, past: UsageHistory, recorded: RecordedCluster | None, snapshot: Snapshot
+    report: Report, outlook: Outlook, past: UsageHistory, recorded: RecordedCluster | None, snapshot: Snapshot
 ) -> None:
     node, what, forecast, unit = outlook.node, outlook.what, outlook.forecast, outlook.chart.unit
     meaning = {"etcd": "etcd refuses writes", "pods": "it takes no more pods"}.get(what, "the kubelet evicts pods")
@@ -196,7 +196,7 @@ def _build_etcd_quota_fix(quota: float) -> Mend | None:
     return Mend(title=f"Raise etcd's quota to {format_amount(wanted, 'bytes')}", changes=(change,)) if wanted > quota else None
 
 
-def _find_memory_leak(outlook: SeriesForecast, past: UsageHistory, snapshot: Snapshot) -> tuple[Key, float] | None:
+def _find_memory_leak(outlook: Outlook, past: UsageHistory, snapshot: Snapshot) -> tuple[Key, float] | None:
     """Return the workload whose pod explains at least half of the node's memory growth, and that pod's growth per day."""
     pods = {(x.namespace, x.name): x.workload for x in snapshot.by_node[outlook.node] if x.workload.kind in WORKLOADS.values()}
     days: dict[tuple[str, str, str], dict[int, float]] = defaultdict(dict)

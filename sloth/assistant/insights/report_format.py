@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from sloth.analytics.forecast import MAX_FORECAST_DAYS, Forecast
 from sloth.assistant.insights.cost import CostReport
-from sloth.assistant.insights.findings import Finding, Report, SeriesForecast, Unit
+from sloth.assistant.insights.findings import Finding, Outlook, Report, Unit
 from sloth.kube.plain_table import align_columns
 from sloth.model.money import format_sums
 from sloth.model.text_formatting import format_short_list, make_printable, pluralize
@@ -25,7 +25,7 @@ def format_amount(value: float, unit: Unit) -> str:
     return f"{value:.2f} cores" if unit == "cores" else f"{value:.0f} %"
 
 
-def format_series_name(outlook: SeriesForecast) -> str:
+def format_series_name(outlook: Outlook) -> str:
     """Return a readable name for the forecast resource, such as `the disk of work-2`."""
     if outlook.claim:
         return f"the PVC {outlook.claim}"
@@ -82,7 +82,7 @@ def _format_finding(finding: Finding) -> Iterator[str]:
         yield f"  look: {finding.command}"
 
 
-def _explain_missing_forecasts(outlooks: Sequence[SeriesForecast]) -> Iterator[str]:
+def _explain_missing_forecasts(outlooks: Sequence[Outlook]) -> Iterator[str]:
     missing: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for each in outlooks:
         if each.forecast.state == "unknown":

@@ -10,7 +10,7 @@ from sloth.addon_manager.source import Object
 from sloth.applications.ingress import list_addresses, list_hosts, matches_any_domain, share_controller
 from sloth.health.applications.rules import AREA
 from sloth.health.finding import warning
-from sloth.model.finding import Finding, ObjectRef
+from sloth.model.finding import Finding, Part
 
 
 def find_competing_ingresses(site: Object, ingresses: Sequence[Object]) -> list[Finding]:
@@ -22,7 +22,7 @@ def find_competing_ingresses(site: Object, ingresses: Sequence[Object]) -> list[
             summary = f"the Ingress {namespace}/{name} also serves {contested[0]}, and can receive the site's visitors"
             hint = f"sloth kube describe ingress {name} --namespace {namespace}"
             finding = warning(AREA, site["metadata"]["name"], summary, hint, code="site-second-ingress")
-            findings.append(replace(finding, brief="Has a second Ingress", about=ObjectRef("Ingress", namespace, name)))
+            findings.append(replace(finding, brief="Has a second Ingress", about=Part("Ingress", namespace, name)))
     return findings
 
 

@@ -15,7 +15,7 @@ from sloth.kube import ApiError, Resource
 from sloth.kube.threads import together
 from sloth.kube.wire import METADATA, Object
 from sloth.kube.workloads.view import part, text
-from sloth.model.finding import ObjectRef
+from sloth.model.finding import Part
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -29,13 +29,13 @@ _WORKLOADS = ("Deployment", "StatefulSet", "CronJob")
 class Namespace:
     """The objects of one namespace."""
 
-    objects: dict[ObjectRef, Object] = field(default_factory=dict)  # of the entries in the spec; Secrets have only metadata
+    objects: dict[Part, Object] = field(default_factory=dict)  # of the entries in the spec; Secrets have only metadata
     journals: dict[str, Object] = field(default_factory=dict)  # by application
     passwords: set[str] = field(default_factory=set)  # the databases that have their Secret, which no revision contains
     pods: list[Object] = field(default_factory=list)
     jobs: list[Object] = field(default_factory=list)
 
-    def select(self, entry: str) -> dict[ObjectRef, Object]:
+    def select(self, entry: str) -> dict[Part, Object]:
         """Return the objects of an entry in the spec."""
         return {about: item for about, item in self.objects.items() if get_owning_entry(item) == entry}
 
@@ -45,7 +45,7 @@ def get_owning_entry(item: Object) -> str:
     return text(part(item["metadata"], "labels"), LABEL)
 
 
-def select_workloads(objects: dict[ObjectRef, Object]) -> list[Object]:
+def select_workloads(objects: dict[Part, Object]) -> list[Object]:
     return [item for about, item in objects.items() if about.kind in _WORKLOADS]
 
 
@@ -68,7 +68,7 @@ def read_namespaces(client: Client, entries: Collection[str]) -> tuple[dict[str,
     for items in (*labelled, list(filter(get_owning_entry, ingresses))):
         for item in items:
             meta = item["metadata"]
-            namespaces[meta["namespace"]].objects[ObjectRef(item["kind"], meta["namespace"], meta["name"])] = item
+            namespaces[meta["namespace"]].objects[Part(item["kind"], meta["namespace"], meta["name"])] = item
     for secret in passwords:
         namespaces[secret["metadata"]["namespace"]].passwords.add(secret["metadata"]["name"])
     for journal in journals:

@@ -40,7 +40,7 @@ from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import list_addresses
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.model.finding import Finding, ObjectRef
+from sloth.model.finding import Finding, Part
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -97,10 +97,10 @@ class ApplicationObserver:
         """Build an entry's observation from the listed objects alone."""
         objects = namespace.select(name)
         own = select_workloads(objects)
-        database = ObjectRef("StatefulSet", namespace_name, name_used_database(own))
+        database = Part("StatefulSet", namespace_name, name_used_database(own))
         if database in namespace.objects and database not in objects:
             own.append(namespace.objects[database])
-        stored, site = namespace.journals.get(name, {}), objects.get(ObjectRef("Deployment", namespace_name, name))
+        stored, site = namespace.journals.get(name, {}), objects.get(Part("Deployment", namespace_name, name))
         journal, observer = parse_journal(stored), WorkloadObserver(self._client, self._now, jobs=namespace.jobs)
         claims = [f"{namespace_name}/{about.name}" for about in objects if about.kind == "PersistentVolumeClaim"]
         return Observation(
@@ -286,7 +286,7 @@ class ApplicationObserver:
 def _find_site(name: str, namespace_name: str, namespace: Namespace) -> tuple[Object, Object] | None:
     """Return the Ingress and the Deployment of an application with a domain, if both exist."""
     objects = namespace.select(name)
-    ingress, deployment = (objects.get(ObjectRef(kind, namespace_name, name)) for kind in ("Ingress", "Deployment"))
+    ingress, deployment = (objects.get(Part(kind, namespace_name, name)) for kind in ("Ingress", "Deployment"))
     return (ingress, deployment) if ingress and deployment and _list_domains(ingress) else None
 
 

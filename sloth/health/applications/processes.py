@@ -9,7 +9,7 @@ from sloth.applications.rollback import read_database_name
 from sloth.health.observation import Process
 from sloth.kube.workloads.object_health import count_pods, read_state
 from sloth.kube.workloads.view import Map, number, part, parts, text
-from sloth.model.finding import ObjectRef
+from sloth.model.finding import Part
 
 _RUN_WORDS = {"job-failed": "failed", "job-complete": "succeeded"}
 
@@ -36,7 +36,7 @@ def describe_process(application: str, workload: Map, runs: Sequence[Map] = ()) 
     return Process(
         role=role,
         name=name,
-        about=ObjectRef(workload["kind"], meta["namespace"], meta["name"]),
+        about=Part(workload["kind"], meta["namespace"], meta["name"]),
         image=tagged if ":" in tagged.rpartition("/")[2] else image,
         state=state,
         last_run=_RUN_WORDS.get(read_state(runs[-1]).code, "running") if runs else "",

@@ -15,7 +15,7 @@ from sloth.kube.workloads.object_health import ENDED, count_pods, read_state
 from sloth.kube.workloads.object_relations import selects
 from sloth.kube.workloads.problems import is_problem
 from sloth.kube.workloads.view import part
-from sloth.model.finding import Finding, ObjectRef
+from sloth.model.finding import Finding, Part
 from sloth.model.severity import Severity
 
 
@@ -42,7 +42,7 @@ def find_serving_image(site: Object, journal: Journal, pods: Sequence[Object]) -
     return next((image for image in images if not _is_same_image(image, wanted)), wanted if images else last_good)
 
 
-def check_rollout(name: str, about: ObjectRef, deployment: Object, pods: Sequence[Object], now: datetime) -> Iterator[Finding]:
+def check_rollout(name: str, about: Part, deployment: Object, pods: Sequence[Object], now: datetime) -> Iterator[Finding]:
     """Yield a finding if the Deployment cannot replace its pods. `pods` are its live pods."""
     image = get_container(deployment)["image"]
     if deployment["spec"].get("paused") and any(not _is_same_image(_get_image(pod), image) for pod in pods):

@@ -11,7 +11,7 @@ from sloth.health.certificates import CRITICAL_DAYS, DAY
 from sloth.health.finding import build_finding, critical, unknown, warning
 from sloth.health.observation import Observation, Site
 from sloth.health.request_counts import Tally
-from sloth.model.finding import Finding, ObjectRef
+from sloth.model.finding import Finding, Part
 from sloth.model.record import Record
 from sloth.model.severity import Severity
 from sloth.model.text_formatting import format_age, format_timestamp, pluralize
@@ -31,7 +31,7 @@ WARNING_DAYS = 14  # cert-manager renews a certificate of 45 days when 15 are le
 _RECENT = 7200  # seconds; failures in a longer time may be long over
 
 
-def build_workload_finding(severity: Severity, name: str, about: ObjectRef, summary: str, words: str, *, code: str) -> Finding:
+def build_workload_finding(severity: Severity, name: str, about: Part, summary: str, words: str, *, code: str) -> Finding:
     """Make a finding about a workload of the entry `name`. `words` continue a sentence that begins with the workload."""
     role = {"StatefulSet": "Database", "CronJob": "Job"}.get(about.kind, "Worker")
     if role != "Database":
@@ -45,7 +45,7 @@ def build_missing_finding(name: str, summary: str) -> Finding:
     return replace(critical(AREA, name, summary, "sloth addons apply", code="addon-missing"), brief="A part is missing")
 
 
-def suggest_diagnosis(about: ObjectRef) -> str:
+def suggest_diagnosis(about: Part) -> str:
     """Return the `sloth ask` command for a workload. Unlike `describe`, it quotes the event or log line that shows the cause."""
     return f"sloth ask check {about.kind.lower()} {about.namespace}/{about.name}"
 
@@ -69,7 +69,7 @@ def check_app_workloads(name: str, seen: Observation) -> Iterator[Finding]:
     yield from seen.faults
     for cron_job, failed in seen.jobs.items():
         if failed:
-            about, summary = ObjectRef("CronJob", seen.namespace, cron_job), f"the last run of {cron_job} failed"
+            about, summary = Part("CronJob", seen.namespace, cron_job), f"the last run of {cron_job} failed"
             finding = build_workload_finding(Severity.WARNING, name, about, summary, "has failed", code=JOB_FAILED)
             yield replace(finding, hint=f"sloth kube logs job/{failed} --namespace {seen.namespace}")
 
@@ -116,7 +116,7 @@ def describe_health(seen: Observation) -> str:
 
 
 def _check_requests(name: str, namespace: str, site: Site) -> Iterator[Finding]:
-    about = ObjectRef("Deployment", namespace, name)
+    about = Part("Deployment", namespace, name)
     tally = site.tally if site.tally and site.tally.failing_since else None
     share = _describe_failure_rate(tally) if tally else ""
     if site.visit and site.visit.failure:
@@ -143,7 +143,7 @@ def _check_certificate(name: str, namespace: str, site: Site, now: float) -> Ite
     why = f": {issuance.explanation}" if issuance else ""
     source = f"secret {site.own_secret}" if site.own_secret else "certificates,challenges"
     hint = "sloth up" if issuance and issuance.has_failed else f"sloth kube describe {source} --namespace {namespace}"
-    about = ObjectRef("Ingress", namespace, name)
+    about = Part("Ingress", namespace, name)
     if certificate:
         uncovered = [domain for domain in site.domains if not certificate.covers(domain)]
     else:

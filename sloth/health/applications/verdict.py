@@ -11,7 +11,7 @@ from sloth.applications.ingress import list_domains
 from sloth.health.applications.rules import describe_health
 from sloth.health.cluster_view import View
 from sloth.health.observation import Observation, Process
-from sloth.model.finding import Finding, ObjectRef
+from sloth.model.finding import Finding, Part
 from sloth.model.record import Deploy
 from sloth.model.severity import Severity, find_worst_severity
 
@@ -27,8 +27,8 @@ class Fault:
     summary: str
     effects: list[str] = field(default_factory=list)
     hint: str = ""
-    about: ObjectRef | None = None
-    affects: list[ObjectRef] = field(default_factory=list)  # the objects of the effects
+    about: Part | None = None
+    affects: list[Part] = field(default_factory=list)  # the objects of the effects
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,7 +41,7 @@ class Verdict:
     words: str
     faults: list[Fault] = field(default_factory=list)  # the worst first
     urls: list[str] = field(default_factory=list)  # with the port of a cluster that runs on this computer
-    parts: list[ObjectRef] = field(default_factory=list)  # the workloads that were judged
+    parts: list[Part] = field(default_factory=list)  # the workloads that were judged
     at: float = 0  # Unix seconds of the reading
     version: str = ""  # that the site serves; the last deployed version if the site has no ready pod
     unfinished_version: str = ""  # of a deploy that is running or was killed

@@ -24,7 +24,7 @@ from sloth.kube.workloads.object_health import list_container_statuses, list_cra
 from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.problems import is_problem
 from sloth.kube.workloads.view import Map, number, part, parts, text
-from sloth.model.finding import Finding, ObjectRef
+from sloth.model.finding import Finding, Part
 from sloth.model.replicated_volumes import INSTANCE_OF
 from sloth.model.severity import Severity
 from sloth.model.text_formatting import format_age, pluralize
@@ -41,8 +41,8 @@ _ENDED_RUNS = ("job-failed", "job-complete")
 _STUCK_PODS = ("image-pull", "cannot-start", "unschedulable")
 
 
-def identify_workload(workload: Map) -> ObjectRef:
-    return ObjectRef(workload["kind"], workload["metadata"]["namespace"], workload["metadata"]["name"])
+def identify_workload(workload: Map) -> Part:
+    return Part(workload["kind"], workload["metadata"]["namespace"], workload["metadata"]["name"])
 
 
 def _list_backing_off(pod: Map) -> list[Map]:
@@ -78,7 +78,7 @@ class WorkloadObserver:
         rollout = check_rollout(name, about, dict(workload), own, self._now) if about.kind == "Deployment" else ()
         return [*rollout, *self._check_restarts(name, about, own), *self._check_logs(name, about, ready), *replicas]
 
-    def _check_database_replicas(self, name: str, about: ObjectRef) -> Iterator[Finding]:
+    def _check_database_replicas(self, name: str, about: Part) -> Iterator[Finding]:
         pods = self._client.list("pods", about.namespace, labels=f"{INSTANCE_OF}={about.name}")
         nodes = {pod["metadata"]["name"]: pod["spec"].get("nodeName", "") for pod in pods}
         describe = f"sloth kube describe {CLUSTERS} {about.name} --namespace {about.namespace}"
@@ -140,7 +140,7 @@ class WorkloadObserver:
     def _list_pods(self, job: Map) -> list[Object]:
         return [pod for pod in self._pods if (controller(pod) or {}).get("uid") == job["metadata"]["uid"]]
 
-    def _check_restarts(self, name: str, about: ObjectRef, pods: Sequence[Map]) -> Iterator[Finding]:
+    def _check_restarts(self, name: str, about: Part, pods: Sequence[Map]) -> Iterator[Finding]:
         looping = [status for pod in pods for status in (*list_crash_looping(pod, self._now), *_list_backing_off(pod))]
         if not looping:
             return
@@ -150,7 +150,7 @@ class WorkloadObserver:
         summary = f"{about.kind} {about.name} {words} ({restarts})"
         yield build_workload_finding(Severity.WARNING, name, about, summary, words, code="pods-restarting")
 
-    def _check_logs(self, name: str, about: ObjectRef, pods: Sequence[Map]) -> Iterator[Finding]:
+    def _check_logs(self, name: str, about: Part, pods: Sequence[Map]) -> Iterator[Finding]:
         """Report failures in the pods' logs.
 
         No finding quotes a log, because findings are sent to webhooks and to users who may not read logs.

@@ -12,7 +12,7 @@ from sloth.kube.api import Selector
 from sloth.kube.resource import format_object_key
 from sloth.kube.workloads.disruption_budgets import BlockedPod
 from sloth.kube.workloads.triage import Allow, Triage
-from sloth.model.event import BlockingPod, PodNote
+from sloth.model.event import HeldPod, PodNote
 from sloth.model.text_formatting import pluralize
 
 Say = Callable[[str], None]
@@ -122,14 +122,12 @@ def late(node: str, rules: Rules, found: Sequence[BlockedPod]) -> KubernetesErro
 def build_refusal_note(pod: str, message: str) -> PodNote:
     """Build the note for a temporarily refused eviction. Only the server's message names the budget (pod/storage/eviction.go)."""
     budget = re.match(r"The disruption budget (\S+)", message)
-    return PodNote.about(
-        BlockingPod(pod=pod, why=message, budget=budget[1] if budget else ""), f"refused for now: {pod}: {message}"
-    )
+    return PodNote.about(HeldPod(pod=pod, why=message, budget=budget[1] if budget else ""), f"refused for now: {pod}: {message}")
 
 
 def build_slow_termination_note(pod: str, why: str) -> PodNote:
-    return PodNote.about(BlockingPod(pod=pod, why=why), f"still ending: {pod}: {why}")
+    return PodNote.about(HeldPod(pod=pod, why=why), f"still ending: {pod}: {why}")
 
 
 def build_pod_gone_note(pod: str) -> PodNote:
-    return PodNote.about(BlockingPod(pod=pod, is_gone=True), f"gone: {pod}")
+    return PodNote.about(HeldPod(pod=pod, is_gone=True), f"gone: {pod}")

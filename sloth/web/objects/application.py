@@ -25,7 +25,7 @@ from sloth.health.observation import Process
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import Tone, count_pods, summarize_state
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.overview.published_addresses import Address, describe_addresses, list_ingress_routes
 
 _DEPLOYMENTS, _CRONJOBS, _STATEFULSETS = "deployments.apps", "cronjobs.batch", "statefulsets.apps"

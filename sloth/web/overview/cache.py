@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from sloth.errors import ManyErrors, SlothError
-from sloth.web.error_responses import convert_exception
+from sloth.web.failures import convert_exception
 
 T = TypeVar("T")
 MAX_KEYS = 128

@@ -28,7 +28,7 @@ from sloth.model.options import Options
 from sloth.web import permissions
 from sloth.web.accepted_warnings import Acceptance, read_acceptances
 from sloth.web.callers import Caller
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.overview.applications import Applications, read_applications
 from sloth.web.overview.cache import Answer, CachedResult, LruCache
 from sloth.web.overview.inventory import Inventory, take_inventory

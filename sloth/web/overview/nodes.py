@@ -12,7 +12,7 @@ from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import Tone, summarize_state
 from sloth.kube.workloads.view import part, text
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.overview.data_sources import PAGE_WAIT_SECONDS, Sources
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.kube_rules import read_allocatable

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.fleet.timeline import Reference
 from sloth.health.applications.rules import suggest_diagnosis
-from sloth.model.finding import ObjectRef
+from sloth.model.finding import Part
 from sloth.web.findings import convert_cause
 from sloth.web.overview.concern import Concern
 
@@ -30,7 +30,7 @@ def merge_symptoms(problems: list[Concern]) -> list[Concern]:
 def _list_diagnosis_commands(problem: Concern) -> list[str]:
     mentions = [problem.finding, *problem.finding.affects] if problem.finding else []
     return [
-        suggest_diagnosis(ObjectRef(mention.subject.split()[0], mention.about.namespace, mention.about.name))
+        suggest_diagnosis(Part(mention.subject.split()[0], mention.about.namespace, mention.about.name))
         for mention in mentions
         if mention.about
     ]

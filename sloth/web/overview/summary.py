@@ -17,7 +17,7 @@ from sloth.kube import EVERYWHERE
 from sloth.kube.workloads.object_health import Tone, is_node_ready
 from sloth.model.text_formatting import pluralize
 from sloth.terminal.times import age
-from sloth.web.error_responses import Problem, serialize_error
+from sloth.web.failures import Problem, serialize_error
 from sloth.web.overview import kube_rules
 from sloth.web.overview.applications import Applications, rank_applications
 from sloth.web.overview.cache import Answer

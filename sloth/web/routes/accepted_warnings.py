@@ -8,7 +8,7 @@ from fastapi import APIRouter, Path
 from pydantic import BaseModel, Field
 
 from sloth.web.accepted_warnings import accept_warning, require_accept_permission, withdraw
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.overview.concern import identify_concern
 from sloth.web.overview.data_sources import SourcesDep
 from sloth.web.overview.summary import build_overview

@@ -13,7 +13,7 @@ from sloth.fleet.plans.planned_change import refuse_change
 from sloth.fleet.scope import Scope
 from sloth.model.change import RunOperation
 from sloth.web.action_buttons import ButtonPlan, plan_button_action
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.graphs.model import Graphs, Span
 from sloth.web.graphs.resource_graphs import graph_application
 from sloth.web.objects.application import describe_application

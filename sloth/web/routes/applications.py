@@ -13,7 +13,7 @@ from sloth.health.applications.verdict import Verdict
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import is_sick
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.objects.application import (
     ObjectsByKind,
     RunningApplication,

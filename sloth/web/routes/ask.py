@@ -26,7 +26,7 @@ from sloth.fleet.scope import Scope
 from sloth.fleet.timeline import Reference
 from sloth.health.applications.verdict import Verdict
 from sloth.terminal.json_view import get_error_data
-from sloth.web.error_responses import serialize_error
+from sloth.web.failures import serialize_error
 from sloth.web.findings import ShownFinding, convert_cause, link_finding_objects, locate_subject
 from sloth.web.overview.data_sources import SourcesDep
 from sloth.web.route_dependencies import CallerDep, ScopeDep, limit_rate

@@ -21,7 +21,7 @@ from sloth.runtime.spec import state_of
 from sloth.web import permissions
 from sloth.web.background_checks import PendingChecks
 from sloth.web.callers import Caller
-from sloth.web.error_responses import Problem, Refusal, serialize_error
+from sloth.web.failures import Problem, Refusal, serialize_error
 from sloth.web.route_dependencies import CallerDep, ClusterDep, Page, PagingDep, ServerDep
 
 _CHECK_TIMEOUT = 5  # for one cluster to answer

@@ -25,7 +25,7 @@ from sloth.model.change import ApplyManifests, RunOperation
 from sloth.model.drift import Drifted
 from sloth.runtime.git_manifest_diff import format_object_name
 from sloth.runtime.git_source import has_repository
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.route_dependencies import CallerDep, ClusterDep, ScopeDep, ServerDep
 from sloth.web.routes.changes import PlannerDep
 from sloth.web.runs.access import open_run, require_record

@@ -12,7 +12,7 @@ from fastapi import APIRouter, WebSocket, WebSocketDisconnect
 
 from sloth.files.msgspec_types import prepare
 from sloth.web.callers import Caller
-from sloth.web.error_responses import Refusal, serialize_error
+from sloth.web.failures import Refusal, serialize_error
 from sloth.web.feed import FeedRequest
 from sloth.web.feeds import FEEDS
 from sloth.web.route_dependencies import CallerDep, ServerDep, limit_rate

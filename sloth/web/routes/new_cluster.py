@@ -12,7 +12,7 @@ from fastapi import APIRouter, Depends
 from pydantic import BaseModel, Field
 
 from sloth.fleet.plans.spec_permissions import NAME, can_change_field
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.route_dependencies import CallerDep, ServerDep
 from sloth.web.routes.runs import LauncherDep, UserDep
 from sloth.web.runs import new_cluster_form

@@ -19,7 +19,7 @@ from sloth.kube.losses import Loss, find_losses
 from sloth.kube.losses.scaling import simulate_scaling
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import JSON, Object, dumps
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.objects.loss_warnings import warn_of_losses
 from sloth.web.objects.target import MANIFEST_BODY, DryRun, Kind, Namespace, TargetDep, WarningClientDep
 from sloth.web.route_dependencies import Page, PagingDep

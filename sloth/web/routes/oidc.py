@@ -17,7 +17,7 @@ from fastapi import APIRouter, Depends, FastAPI, Query, Request
 from fastapi.responses import RedirectResponse
 
 from sloth.errors import SlothError
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.route_dependencies import ServerDep
 from sloth.web.routes.session import limit_login_attempts, set_session_cookie
 from sloth.web.server import Server

@@ -11,7 +11,7 @@ from pydantic import BaseModel, Field
 
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube.workloads.object_relations import default_container
-from sloth.web.error_responses import serialize_error
+from sloth.web.failures import serialize_error
 from sloth.web.route_dependencies import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
 from sloth.web.streams.port_forwards import Forward, Forwards, Name, Target, build_no_listener_error
 from sloth.web.streams.race import run_until_first_done

@@ -14,7 +14,7 @@ from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import find_plan, require_permissions
 from sloth.fleet.plans.store import PlanStore
 from sloth.kube.audit.auditor import person
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.route_dependencies import Page, PagingDep, ScopeDep, ServerDep
 from sloth.web.routes.runs import LauncherDep
 from sloth.web.runs.requests import build_approval

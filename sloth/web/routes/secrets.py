@@ -7,7 +7,7 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Query
 from pydantic import BaseModel
 
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.objects.target import Namespace, find_target
 from sloth.web.route_dependencies import ClientDep
 

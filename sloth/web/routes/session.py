@@ -13,7 +13,7 @@ from pydantic import BaseModel, Field
 from starlette.concurrency import run_in_threadpool
 
 from sloth import __version__
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.login.logins import SESSION_LIFETIME
 from sloth.web.login.users import LONGEST_PASSWORD
 from sloth.web.route_dependencies import CallerDep, ServerDep, limit_rate

@@ -6,7 +6,7 @@ from fastapi import APIRouter
 from pydantic import BaseModel, Field
 
 from sloth.web.callers import Caller
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.login.tokens import DEFAULT_LIFETIME, LONGEST_LABEL, LONGEST_LIFETIME, NewToken, Token
 from sloth.web.route_dependencies import CallerDep, Page, PagingDep, ServerDep
 

@@ -21,7 +21,7 @@ from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.watch import Watch
 from sloth.kube.wire import Object
 from sloth.web import short_watches
-from sloth.web.error_responses import Refusal, serialize_error
+from sloth.web.failures import Refusal, serialize_error
 from sloth.web.route_dependencies import CallerDep, ClientDep
 
 MAX_WATCHES = 16  # for each user

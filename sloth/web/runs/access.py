@@ -12,7 +12,7 @@ from sloth.fleet.preview import PlanView, build_plan_view
 from sloth.model.flags import allows_data_loss
 from sloth.web import permissions
 from sloth.web.callers import Caller
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.runs.continuation import find_follow_up
 from sloth.web.runs.run_files import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run

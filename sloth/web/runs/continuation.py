@@ -19,7 +19,7 @@ from sloth.model.record import Record
 from sloth.model.versions import parse_version_numbers
 from sloth.runtime.spec import data_root, peek_record
 from sloth.web.callers import Caller
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.runs.requests import parse_request
 from sloth.web.runs.run_files import Start
 from sloth.web.runs.store import Run, RunStore

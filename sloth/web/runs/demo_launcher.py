@@ -9,7 +9,7 @@ from sloth.fleet.plans.operations import Request
 from sloth.fleet.spec_source import Source
 from sloth.kube import wire
 from sloth.model.record import Record
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.runs.launcher import Launcher
 
 SIMULATED_VERBS = ("backup", "backup-volumes", "backup-verify", "certs-rotate", "upgrade")

@@ -9,7 +9,7 @@ from sloth.files.atomic_write import create_file
 from sloth.files.msgspec_types import prepare
 from sloth.fleet.plans.spec_editor import FileText, prepare_edit
 from sloth.fleet.spec_source import Source
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.runs.run_files import RunFolder
 
 _TYPED = "edit.json"  # with placeholders

@@ -35,7 +35,7 @@ from sloth.model.options import Options
 from sloth.model.user import digest_question
 from sloth.runtime.spec import data_root
 from sloth.runtime.spec_location import SpecLocation, remember_spec_location
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.runs.audit import log_run_start, log_run_stop
 from sloth.web.runs.edited_spec import load_edit, refuse_if_managed_by_git, save_edit
 from sloth.web.runs.new_spec import check_spec, choose_spec_path, create_spec_file

@@ -19,7 +19,7 @@ from sloth.contracts.managed import Managed
 from sloth.errors import ConfigError
 from sloth.files.yaml_edit import YamlEditor
 from sloth.managed.first_spec import describe_fee_and_support, example_pool_fields, list_managed_services, render_managed_spec
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.runs.new_spec import check_spec
 
 Word = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][-A-Za-z0-9_.]*$", max_length=63)]

@@ -11,7 +11,7 @@ from sloth.files.atomic_write import create_file
 from sloth.model.options import Options
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.spec import DEFAULT_SPEC, list_cluster_names
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 
 
 def check_spec(text: str) -> ClusterSpec:

@@ -19,7 +19,7 @@ from pydantic import BaseModel, Field
 from sloth.errors import InternalError, Interrupted, SlothError
 from sloth.files.folders import private
 from sloth.fleet.plans.operations import OPERATIONS
-from sloth.web.error_responses import Problem, Refusal
+from sloth.web.failures import Problem, Refusal
 from sloth.web.runs.run_files import CONFIRMATION_CODES, End, RunFolder, Start
 
 State = Literal["running", "planned", "asking", "succeeded", "failed", "stopped", "killed"]

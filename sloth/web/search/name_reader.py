@@ -16,7 +16,7 @@ from sloth.kube.tasks import together
 from sloth.kube.wire import METADATA, Request, loads, ok
 from sloth.kube.workloads.permissions import Permission
 from sloth.web import short_watches
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 
 MOST_NAMES = 200_000  # of a kind
 MOST_NAMESPACES = 100  # in which rights are looked up one by one

@@ -11,7 +11,7 @@ from pydantic import BaseModel, Field
 
 from sloth.errors import SlothError
 from sloth.kube import AsyncClient
-from sloth.web.error_responses import Problem, Refusal, serialize_error
+from sloth.web.failures import Problem, Refusal, serialize_error
 
 MAX_FORWARDS = 32
 # Cookies know no ports: on the UI's address a pod would get the session cookie, if need be by a redirect. So it listens at

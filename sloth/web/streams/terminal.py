@@ -16,7 +16,7 @@ import msgspec
 from fastapi import WebSocket, WebSocketDisconnect
 
 from sloth.files.msgspec_types import prepare
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.streams.race import run_until_first_done
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from sloth.kube.wire import Object, Request, loads, ok
 from sloth.kube.workloads.object_health import RESTARTING, summarize_state
 from sloth.kube.workloads.owners import WORKLOADS, find_workload, format_key
 from sloth.web import short_watches
-from sloth.web.error_responses import Refusal, serialize_error
+from sloth.web.failures import Refusal, serialize_error
 from sloth.web.tables.layout import Column, Layout, Row, is_restarting, mark_restarting
 
 MAX_ROWS = 200_000

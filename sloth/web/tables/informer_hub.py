@@ -12,7 +12,7 @@ from typing import NamedTuple
 from sloth.fleet import Actor, ClusterManager
 from sloth.kube import Resource
 from sloth.kube.api import EVERY, Select
-from sloth.web.error_responses import Refusal
+from sloth.web.failures import Refusal
 from sloth.web.tables.informer import FollowLists, Reader, RowInformer
 
 LINGER = 15.0  # seconds that an informer outlives its last tab, so that Back is instant

@@ -12,7 +12,7 @@ from sloth.health.causes import find_causes
 from sloth.health.cluster_view import ADDONS
 from sloth.health.observation import Observation, ServedCertificate, Site, Visit
 from sloth.health.request_counts import Tally, update_request_tally
-from sloth.model.finding import ObjectRef
+from sloth.model.finding import Part
 from sloth.model.maintenance_state import MaintenanceState
 from sloth.model.severity import Severity
 from sloth.model.spec import AddonSpec
@@ -43,7 +43,7 @@ def view_with(seen, name="shop", web="1\t1", worker="1\t1", database="1\t1", mor
         view.spec, addons=(AddonSpec(name=name, use="app", namespace=namespace or name, values={"replicas": replicas}),)
     )
     if not seen.parts and not seen.error:
-        seen = replace(seen, parts=[ObjectRef(kind, namespace or name, workload) for kind, workload, _ in rows])
+        seen = replace(seen, parts=[Part(kind, namespace or name, workload) for kind, workload, _ in rows])
     view = replace(
         view, spec=spec, record=replace(view.record, addons={name: "1"}), addons={name: "1"}, applications={name: seen}
     )
@@ -129,20 +129,20 @@ def test_one_cause_is_one_fault_and_the_effects_keep_their_codes():
 
 
 def test_a_shared_database_is_part_of_the_verdict():
-    seen = replace(observe(DOWN), parts=[ObjectRef("Deployment", "shop", "shop"), ObjectRef("StatefulSet", "shop", "pg")])
+    seen = replace(observe(DOWN), parts=[Part("Deployment", "shop", "shop"), Part("StatefulSet", "shop", "pg")])
     view = view_with(seen, more="pg\tStatefulSet\tshop\tpg\t1\t0\n")
     (verdict,) = judge_applications(replace(view, addons={"shop": "1", "pg": "18"}))
     assert [(fault.about.name, fault.effects) for fault in verdict.faults] == [("pg", [f"https://shop.test {DOWN}"])]
 
 
 def test_the_archiver_of_a_database_with_replicas_causes_no_outage():
-    view = view_with(replace(observe(), archivers=[ObjectRef("StatefulSet", "shop", "shop-db")]), database="1\t0")
+    view = view_with(replace(observe(), archivers=[Part("StatefulSet", "shop", "shop-db")]), database="1\t0")
     assert [(each.code, each.severity) for each in check_addons(view)] == [("archiver-not-ready", Severity.WARNING)]
 
 
 def test_a_site_that_keeps_crashing_is_not_well_again_between_two_crashes():
     crash = build_workload_finding(
-        Severity.WARNING, "shop", ObjectRef("Deployment", "shop", "shop"), "it crashes", "", code="pods-restarting"
+        Severity.WARNING, "shop", Part("Deployment", "shop", "shop"), "it crashes", "", code="pods-restarting"
     )
     runs, up, down = Runs(), view_with(replace(observe(), faults=[crash])), view_with(observe(DOWN), web="1\t0")
     lines = [line for view in (up, down) * 3 for line in runs.tell(view)]
@@ -154,7 +154,7 @@ def test_a_deleted_ingress_is_missed():
         [{"group": "networking.k8s.io", "version": "v1", "kind": "Ingress", "namespace": "shop", "name": "shop"}]
     )
     listed = f"{get_apply_set_name('shop')}\t{members}\n"
-    present = replace(observe(), objects=[ObjectRef("Ingress", "shop", "shop")])
+    present = replace(observe(), objects=[Part("Ingress", "shop", "shop")])
     assert [each.code for each in check_addons(view_with(present, more=listed))] == ["ok"]
     assert [each.summary for each in check_addons(view_with(Observation(), more=listed))] == ["Ingress shop does not exist"]
 

@@ -5,7 +5,7 @@ import pytest
 from wsproto.extensions import PerMessageDeflate
 
 from sloth.web import route_dependencies
-from sloth.web.error_responses import MAX_BODY_BYTES
+from sloth.web.failures import MAX_BODY_BYTES
 from sloth.web.security_middleware import LARGEST_ANONYMOUS_BODY
 from tests.web.site import code_of, manage, serve
 from tests.web.tab import Closed, Refused, Tab
