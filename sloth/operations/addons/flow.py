@@ -1,4 +1,4 @@
-"""The flows of `sloth addons`. `sloth up` installs addons with the same phase as `apply_phases`."""
+"""The flows of `sloth addons`. `sloth up` installs addons with the same phase as `addons apply`."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ def print_addon_list(data: dict[str, Any], options: Options) -> None:
 
 
 def print_outdated(data: dict[str, Any], options: Options) -> None:
-    """Output of `print_outdated`."""
+    """Print the output of `addons outdated`."""
     console = stdout(options)
     for row in data["addons"]:
         console.print(f"{row['name']} {row['installed']} -> {row['newest']}: sloth addons upgrade {row['name']}", soft_wrap=True)
@@ -38,7 +38,7 @@ def print_outdated(data: dict[str, Any], options: Options) -> None:
 
 
 def print_history(data: dict[str, Any], options: Options) -> None:
-    """Output of `print_history`."""
+    """Print the output of `addons history`."""
     columns = ("revision", "when", "status", "version", "by")
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
