@@ -11,7 +11,7 @@ _PACKAGE = Path(__file__).resolve().parent
 
 
 def find_commit(package: Path = _PACKAGE) -> str:
-    """Return the commit of the checkout, or of the one that the package was built from. Empty if it is not known."""
+    """Return the Git commit of this checkout, or the commit from which the package was built. Return "" if unknown."""
     try:
         found = _read_git_head(package.parent) or (package / COMMIT_FILE).read_text("ascii").strip()
     except (OSError, UnicodeDecodeError):

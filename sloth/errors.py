@@ -78,7 +78,7 @@ class UsageError(SlothError):
 
 
 class NotWorking(SlothError):
-    """A run has applied its change, and the result does not work."""
+    """An error for a run that has applied its change, but whose result does not work."""
 
     exit = 4
 
@@ -89,7 +89,7 @@ class NotWorking(SlothError):
 
 
 class ConfigError(SlothError):
-    """Invalid cluster spec. `problems` lists all of them (empty if there is just this one)."""
+    """An error for an invalid cluster spec. `problems` lists all problems, and is empty if there is only one problem."""
 
     exit = 10
 
@@ -121,7 +121,7 @@ class MachinesError(SlothError):
 
 
 class ConnectError(SlothError):
-    """A node does not answer, or its host key is wrong."""
+    """An error for a node that is unreachable or presents the wrong host key."""
 
     exit = 13
 
@@ -173,7 +173,7 @@ class InternalError(SlothError):
 
 
 class ManyErrors(ExceptionGroup[SlothError]):
-    """Errors of several nodes; the panel groups them by code."""
+    """The errors of several nodes. The error display groups the errors by code."""
 
     @property
     def exit(self) -> int:

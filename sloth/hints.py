@@ -76,7 +76,10 @@ def build_resume_command(options: Options) -> str:
 
 
 def _is_repeatable(command: tuple[str, ...]) -> bool:
-    """Return whether repeating a command resumes it. `up` may have applied a saved plan, which its first change outdates."""
+    """Return whether repeating a command resumes the command.
+
+    `up` may have applied a saved plan, and a saved plan is outdated after the first change.
+    """
     if command[:1] != ("up",):
         return bool(command)
     if any(word.startswith(("--replace", "--remove-first")) for word in command):  # a saved plan takes neither

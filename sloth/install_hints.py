@@ -1,6 +1,7 @@
-"""Builds the hints for installing extras into this installation of sloth, or for upgrading it.
+"""Builds the hints for installing extras into this installation of sloth, or for upgrading sloth.
 
-None installs sloth by its name: the name is not published, so an index would serve whoever registers it first.
+No hint installs sloth by its package name. The name is not published, so an index would serve the package of whoever registers
+the name first.
 """
 
 from __future__ import annotations

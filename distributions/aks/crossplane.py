@@ -1,4 +1,4 @@
-"""AKS as managed resources of provider-upjet-azure v2.7."""
+"""Converts the AKS resources to Crossplane managed resources of provider-upjet-azure v2.7."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Checks that an existing subnet's security group blocks other hosts in the network but allows the cluster's own traffic.
+"""Checks that an existing subnet's security group blocks other hosts but allows the cluster's own traffic.
 
-AKS's own group on the nodes admits the whole virtual network and must not be edited, and the subnet is not sloth's to change.
+AKS's own security group on the nodes allows the whole virtual network and must not be edited. sloth must not change the existing
+subnet either.
 """
 
 from __future__ import annotations

@@ -15,8 +15,8 @@ _ADDONS = "aciconnectorlinux|azurekeyvaultsecretsprovider|azurepolicy|ingressapp
 def is_created_by_aks(cluster: str, kind: str, name: str, tags: Mapping[str, str]) -> bool:
     """Return whether AKS created the resource as a part of the cluster. No such resource holds data.
 
-    AKS copies the cluster's tags to its parts (azure-aks-docs, use-tags.md). They alone prove nothing: the group has them too,
-    and a policy may hand them down to all that is in it.
+    AKS copies the cluster's tags to the resources that it creates (azure-aks-docs, use-tags.md). The tags alone prove nothing,
+    because the resource group has the same tags and a policy may copy them to every resource in the group.
     """
     kind = kind.lower()
     tags = {key.lower(): value for key, value in tags.items()}

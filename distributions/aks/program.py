@@ -1,4 +1,4 @@
-"""The resources that sloth declares for AKS."""
+"""Declares the Pulumi resources of an AKS cluster."""
 
 from __future__ import annotations
 

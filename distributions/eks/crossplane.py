@@ -1,4 +1,4 @@
-"""EKS as managed resources of provider-upjet-aws v2.6."""
+"""Converts the EKS resources to Crossplane managed resources of provider-upjet-aws v2.6."""
 
 from __future__ import annotations
 

@@ -52,9 +52,10 @@ def _read_kms_key(cloud: Cloud, spec: ClusterSpec) -> str:
 
 
 def _try_private_endpoint(name: str, cluster: Any, authority: str) -> str:
-    """Connect to each interface of the control plane; return the first failure, or "".
+    """Connect to each network interface of the control plane, and return the first failure or "".
 
-    While there is a public endpoint, the API's name leads there from outside the VPC, so an answer at the name proves nothing.
+    Connecting to the API's DNS name would prove nothing: from outside the VPC, the name resolves to the public endpoint as long
+    as that endpoint exists.
     """
     # EKS user guide, network-reqs: the interfaces have this description.
     filters = [

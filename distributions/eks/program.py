@@ -1,4 +1,4 @@
-"""The resources that sloth declares for EKS."""
+"""Declares the Pulumi resources of an EKS cluster."""
 
 from __future__ import annotations
 

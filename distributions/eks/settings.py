@@ -1,4 +1,4 @@
-"""The rules for EKS's endpoint, logs, key and addons in `spec.kubernetes`. Pure functions."""
+"""Reads and validates the EKS settings in `spec.kubernetes`: endpoint, logs, KMS key and addons. All functions are pure."""
 
 from __future__ import annotations
 

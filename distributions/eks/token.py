@@ -1,4 +1,7 @@
-"""Tokens for EKS without AWS's tools: a presigned GetCallerIdentity (aws-iam-authenticator, pkg/token/token.go)."""
+"""Creates login tokens for EKS without AWS's tools.
+
+A token is a presigned GetCallerIdentity request (aws-iam-authenticator, pkg/token/token.go).
+"""
 
 from __future__ import annotations
 

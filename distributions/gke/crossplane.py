@@ -1,4 +1,4 @@
-"""GKE as managed resources of provider-upjet-gcp v3.0."""
+"""Converts the GKE resources to Crossplane managed resources of provider-upjet-gcp v3.0."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`spec.maintenance` as GKE's recurring window. Source: cloud.google.com, "Configure maintenance windows and exclusions"."""
+"""Converts `spec.maintenance` to GKE's recurring maintenance window.
+
+Source: cloud.google.com, "Configure maintenance windows and exclusions".
+"""
 
 from __future__ import annotations
 

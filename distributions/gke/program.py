@@ -1,4 +1,4 @@
-"""The resources that sloth declares for GKE."""
+"""Declares the Pulumi resources of a GKE cluster."""
 
 from __future__ import annotations
 

@@ -34,10 +34,12 @@ class K3s(K3sFamily):
     )
 
     def own_settings(self, node: Node, cluster: Cluster) -> Mapping[str, Any]:
-        """Return K3s's own settings. Flannel is off, because the mesh routes pods. K3s encrypts Secrets only if configured.
+        """Return the settings that are specific to K3s.
 
-        Services of type LoadBalancer show external node addresses; without them K3s would show the mesh's, which are not
-        reachable from outside (docs.k3s.io "Networking Services").
+        Flannel is off, because the mesh routes pod traffic. K3s encrypts Secrets only if configured to do so.
+
+        Services of type LoadBalancer show the nodes' external addresses. If no external address were set, K3s would show the mesh
+        addresses, which are not reachable from outside (docs.k3s.io "Networking Services").
         """
         outside = {"node-external-ip": node.machine.address} if _is_public_ipv4(node.machine.address) else {}
         protected = {"protect-kernel-defaults": True} if is_cis(cluster) else {}

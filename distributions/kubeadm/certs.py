@@ -1,7 +1,7 @@
-"""kubeadm's certificates, and their renewal on one control-plane node at a time.
+"""Lists kubeadm's certificates, and renews the certificates on one control-plane node at a time.
 
-Their list: kubernetes.io, "PKI certificates and requirements"; their renewal and the restart of the static pods: kubernetes.io,
-"Certificate Management with kubeadm".
+Sources on kubernetes.io: "PKI certificates and requirements" for the list, and "Certificate Management with kubeadm" for the
+renewal and the restart of the static pods.
 """
 
 from __future__ import annotations

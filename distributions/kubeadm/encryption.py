@@ -1,8 +1,8 @@
-"""Secrets at rest: the API server's EncryptionConfiguration, the same on every control-plane node.
+"""Configures the encryption of Secrets at rest. All control-plane nodes get the same EncryptionConfiguration.
 
-Provider `secretbox` (XSalsa20 and Poly1305, keys of 32 bytes): strong, and unlike `aesgcm` its keys do not wear out with writes
-(kubernetes.io, "Encrypting Confidential Data at Rest", table "Providers for Kubernetes encryption at rest"). Fields:
-apiserver.config.k8s.io/v1, EncryptionConfiguration.
+The provider is `secretbox` (XSalsa20 and Poly1305, keys of 32 bytes). It is strong, and unlike `aesgcm` it does not limit the
+number of writes per key (kubernetes.io, "Encrypting Confidential Data at Rest", table "Providers for Kubernetes encryption at
+rest"). The fields follow apiserver.config.k8s.io/v1, EncryptionConfiguration.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ def with_installed_image(node: Node, cluster: Cluster) -> Cluster:
 
 
 def render_up_to_date_check() -> str:
-    """Return a shell condition: `kubeadm upgrade` would change nothing about this member but its certificates."""
+    """Return a shell condition that is true if `kubeadm upgrade` would change only this etcd member's certificates."""
     return f"(\n{text('same-etcd.sh', CONFIG=CONFIG, MANIFEST=MANIFEST)})"
 
 

@@ -1,8 +1,10 @@
 """Runs `kubeadm init` or `kubeadm join`, and finds the cause of a failure.
 
-kubeadm ends with `error: error execution phase PHASE: CAUSE` and a line about stack traces; before it, on the same stream, are
-the warnings of its etcd client as JSON, one per attempt. Where the step's limit ends it, its last line of progress says what it
-was waiting for. Sources: kubernetes v1.36, cmd/kubeadm/app: util/errors/errors.go and cmd/phases/workflow/runner.go; for CAUSE
+kubeadm's output ends with `error: error execution phase PHASE: CAUSE` and a line about stack traces. Earlier in the same stream,
+kubeadm's etcd client writes one JSON warning per attempt. If the step times out, the last progress line says what kubeadm was
+waiting for.
+
+Sources: kubernetes v1.36, cmd/kubeadm/app: util/errors/errors.go and cmd/phases/workflow/runner.go; for CAUSE
 preflight/checks.go, cmd/phases/join, phases/etcd/local.go, util/apiclient/wait.go and util/etcd/etcd.go, and etcd's
 api/v3rpc/rpctypes/error.go.
 """

@@ -126,7 +126,7 @@ def _parse_join_info(node: Node, command: str, certificates: str) -> JoinInfo:
 
 
 def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
-    """Join this node. Continues an interrupted attempt; if that is broken, undoes and repeats it."""
+    """Join this node to the cluster. An interrupted join is continued or, if that fails, undone and repeated."""
     seen = yield from read_join_progress()
     if "member" in seen:
         yield _start_joined_node(node)

@@ -1,6 +1,7 @@
 """Installs, configures or deletes kube-proxy in a running cluster.
 
-Only the spec's fields of its ConfigMap change: `kubeadm init phase addon kube-proxy` would also reset what the owner has edited.
+sloth changes only the ConfigMap fields that the spec defines. `kubeadm init phase addon kube-proxy` would also reset the fields
+that the cluster's owner has edited.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ _API_RETRY = Retry(attempts=5, delay=3.0, reason="the API server may have just s
 
 
 def update(server: Node, cluster: Cluster) -> Script[None]:
-    """Compare kube-proxy with the spec, and change what differs."""
+    """Install, reconfigure or delete kube-proxy so that it matches the spec."""
     results = yield from run_steps(
         [_read_object("configmap", "json"), _read_object("daemonset", "name"), _read_from_spec_annotation()]
     )

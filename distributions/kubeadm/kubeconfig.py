@@ -1,4 +1,4 @@
-"""The administrator's kubeconfig."""
+"""Reads the administrator's kubeconfig from a node."""
 
 from __future__ import annotations
 

@@ -21,9 +21,9 @@ def build_kubelet_settings(node: Node, cluster: Cluster) -> dict[str, Any]:
 
 
 def _needs_cri_stats(node: Node, cluster: Cluster) -> bool:
-    """Whether the kubelet's cAdvisor cannot reach this node's containerd, so that its metrics would name no pod.
+    """Return whether the kubelet's cAdvisor cannot reach this node's containerd, so that the metrics would lack pod names.
 
-    Kubernetes 1.37 removed the flag `--containerd`: cAdvisor always asks at the usual socket.
+    Kubernetes 1.37 removed the flag `--containerd`, so cAdvisor always uses the default socket.
     """
     return get_containerd_layout(node, cluster) != USUAL and minor(cluster.version) >= (1, 37)
 

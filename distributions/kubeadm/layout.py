@@ -25,7 +25,7 @@ OWN_API_ANSWERS = ADMIN.own_api_answers
 
 
 def get_pinned_runc_path(delivery: Delivery) -> str:
-    """Path of the pinned runc, or "" if nodes use their distribution's."""
+    """Return the path of the pinned runc, or "" if the nodes use the runc of their Linux distribution."""
     return next((each.path for each in delivery.artifacts if each.name == "runc"), "")
 
 

@@ -1,4 +1,4 @@
-"""Artifacts of each Kubernetes version, with every way to get them."""
+"""Lists the artifacts that each Kubernetes version needs, and all sources of each artifact."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prepares a host for kubeadm: one list of steps, one round trip, no changes when repeated."""
+"""Builds the steps that prepare a host for kubeadm. The steps take one round trip and change nothing when repeated."""
 
 from __future__ import annotations
 

@@ -102,7 +102,10 @@ def _update_provider_id(node: Node) -> list[Step]:
 
 
 def _clear_stale_pod_cidr(node: Node, cluster: Cluster) -> list[Step]:
-    """Register the node again if it had another pod CIDR at the backup. Only the pod network `mesh` ignores that field."""
+    """Register the node again if the backup has a different pod CIDR for the node.
+
+    Only the pod network `mesh` ignores a node's pod CIDR.
+    """
     if cluster.spec.network.cni == "mesh":
         return []
     return [_register_again("register the node without its former pod CIDR", node, "podCIDR", node.lease.pod_cidr)]

@@ -1,4 +1,4 @@
-"""containerd, configured for Kubernetes."""
+"""Sets up containerd as the container runtime for Kubernetes."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Signs and installs the kubelet's serving certificate, which kubeadm leaves self-signed.
 
-It replaces the one that the kubelet made, for the same key: so a single rename switches it, and the kubelet loads it while it
-runs (kubernetes.io, "Feature Gates", ReloadKubeletServerCertificateFile). Subject and usages are those of the signer
-kubernetes.io/kubelet-serving (kubernetes.io, "Certificates and Certificate Signing Requests").
+The signed certificate uses the same key as the self-signed certificate. A single rename therefore replaces the certificate, and
+the running kubelet reloads the file (kubernetes.io, "Feature Gates", ReloadKubeletServerCertificateFile). The subject and the
+usages follow the signer kubernetes.io/kubelet-serving (kubernetes.io, "Certificates and Certificate Signing Requests").
 """
 
 from __future__ import annotations

@@ -47,9 +47,10 @@ _PLAIN = re.compile(r"[A-Za-z0-9._/:,=@%-]*[A-Za-z0-9._/,=@%-]\Z")
 
 
 def hash_pod_flags(pod: str, cluster: Cluster) -> str:
-    """Identifies a pod's flags. The encryption of Secrets has its own digest.
+    """Return a digest of a static pod's flags. The encryption of Secrets has a separate digest.
 
-    The API server would reload its providers by itself, but refuse a file in silence; a restart shows that it is in force.
+    The API server's digest includes the authentication configuration. The API server would reload that file by itself, but would
+    reject an invalid file silently. A restart proves that the file is in effect.
     """
     settings = sorted(flags(_PODS[pod][0], cluster).items())
     if pod == "kube-apiserver" and cluster.spec.access.oidc:

@@ -1,4 +1,4 @@
-"""The last part of `up`: labels, taints, CoreDNS; waits until kube-proxy, CoreDNS and every node are ready."""
+"""Finishes `up`: applies labels and taints, configures CoreDNS, and waits for kube-proxy, CoreDNS and every node."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Settings that let a control plane start and restart sooner than with kubeadm's defaults.
+"""Defines settings that let a control plane start and restart sooner than with kubeadm's defaults.
 
-They are not part of `settings.digest`: no running component restarts for them. It gets them with its next manifest.
+These settings are not part of `settings.hash_pod_flags`, so they never cause a restart. A running component gets the settings
+when its manifest is next written.
 """
 
 from __future__ import annotations
@@ -60,10 +61,12 @@ def controller_flags(cluster: Cluster) -> dict[str, str]:
 
 
 def render_long_lease_patches(cluster: Cluster) -> str:
-    """Shell text before `kubeadm init`: on a slow machine, patches that give the leaders a minute to renew their leases.
+    """Return shell code that gives the scheduler and controller manager a minute to renew their leases on a slow machine.
 
-    Scheduler and controller manager exit when a renewal takes ten seconds, and their next start starves the machine again. Slow
-    means a factor, or a CPU limit below one processor. Only for a single control-plane node, where no failover waits for a lease.
+    The code writes patches before `kubeadm init`. Both components exit when a renewal takes ten seconds, and their restart
+    overloads the machine again. A machine counts as slow if a timeout factor is set or the CPU limit is below one processor.
+
+    The patches apply only to a single control-plane node, where no failover waits for a lease.
     """
     if len(cluster.control_plane) > 1:
         return ""

@@ -47,9 +47,10 @@ def restart(pod: str, node: Node, *, unless: str = "") -> list[Step]:
 
 
 def running(pod: str, node: Node) -> Wait:
-    """Wait until the static pod's process is newer than its manifest, and healthy.
+    """Wait until the static pod's process is healthy and newer than the pod's manifest.
 
-    The API is not asked: its state of a static pod is up to a minute old, and stale while a kubelet cannot log in.
+    The check does not use the API, where a static pod's status is up to a minute old and is not updated while the kubelet cannot
+    log in.
     """
     name, mark, healthy = _PROCESSES[pod]
     return Wait(
@@ -63,9 +64,9 @@ def running(pod: str, node: Node) -> Wait:
 
 
 def render_fast_pod_restart(command: str) -> str:
-    """Return shell text that runs `command`, which replaces manifests, and has their pods start without the kubelet's delays.
+    """Return shell code that runs `command` to replace manifests, and starts the new pods without the kubelet's delays.
 
-    A step before it must have shown that the kubelet survives a restart: without one, nothing would start the new pod.
+    An earlier step must have shown that the kubelet survives a restart, because only a running kubelet starts the new pods.
     """
     # Without etcd the API server hangs, and a new kubelet starts no pod for two minutes.
     processes = " ".join(f"{pod}={name}" for pod, (name, _, _) in _PROCESSES.items() if pod != "etcd")
@@ -73,9 +74,10 @@ def render_fast_pod_restart(command: str) -> str:
 
 
 def wait_for_mirror_pods(node: Node, cluster: Cluster) -> Wait:
-    """Wait until the node's static pods in the API are the current ones.
+    """Wait until the API shows the node's current static pods.
 
-    A kubelet of another version may hash the same manifests differently and replace them all, while the old ones look Ready.
+    A kubelet of another version may hash the same manifests differently and replace all static pods, while the old pods still
+    appear Ready.
     """
     names = " ".join(f"{pod}-{node.name}" for pod in PODS)
     current = f"(\n{text('mirrors-current.sh', NAMES=names, QUICK=ADMIN.quick)})"

@@ -152,9 +152,8 @@ def _render_control_plane_args() -> str:
 def _render_upgrade_args(fields: Mapping[str, object], flags: str) -> str:
     """Return shell code that sets further arguments for `kubeadm upgrade`.
 
-    The arguments are `flags` or, with a timeout factor, a file with `fields` and kubeadm's multiplied timeouts.
-
-    kubeadm must reach its limits before the step does, because only then it rolls back. It refuses these flags beside the file.
+    The arguments are `flags` or, with a timeout factor, a file with `fields` and kubeadm's multiplied timeouts. kubeadm must time
+    out before the step does, because only then does kubeadm roll back. kubeadm rejects `flags` together with the file.
     """
     timeouts = dict.fromkeys(_MINUTES, "%sm")
     config = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "UpgradeConfiguration", "apply": fields, "node": fields}

@@ -25,7 +25,7 @@ _CLASSIC = "aws:elb/loadBalancer:LoadBalancer"
 def survey(cluster: str, own_vpcs: Sequence[str], shared_vpc: str = "") -> list[Found]:
     """List the controllers' load balancers and security groups in the given VPCs, and their disks, which belong to no VPC.
 
-    Being in a shared VPC proves nothing: a namesake may live there too.
+    A resource in a shared VPC may belong to another cluster with the same name.
     """
     vpcs = [*own_vpcs, shared_vpc] if shared_vpc else own_vpcs
     owned = {f"kubernetes.io/cluster/{cluster}": "owned"}

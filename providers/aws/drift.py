@@ -1,4 +1,7 @@
-"""Drift at AWS: security groups, added routes and policies, and the zones, listeners and targets of the API's load balancer."""
+"""Detects drift on AWS: security groups, added routes and policies, and changes to the API's load balancer.
+
+The load balancer's zones, listeners and targets are checked.
+"""
 
 from __future__ import annotations
 

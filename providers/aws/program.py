@@ -1,4 +1,4 @@
-"""The resources that sloth declares at AWS."""
+"""Declares the Pulumi resources of a cluster on AWS."""
 
 from __future__ import annotations
 
@@ -61,9 +61,10 @@ def network(plan: CloudPlan) -> Shared:
 
 
 def _declare_services_group(plan: CloudPlan, name: str, vpc: Any) -> Any:
-    """Declare the security group in which aws-ccm allows its load balancers. A rule for the whole VPC would allow other hosts.
+    """Declare the security group in which aws-ccm allows its load balancers.
 
-    It exists without the addon too, because it cannot be deleted while an instance has it. drift.py checks its rules.
+    A rule for the whole VPC would also allow other hosts. The group exists even without the addon, because a group cannot be
+    deleted while an instance uses it. drift.py checks the group's rules.
     """
     about = _build_name_and_tags(plan, "services")
     if plan.ccm:

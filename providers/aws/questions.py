@@ -173,7 +173,10 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
 
 
 def quotas(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> list[Quota]:
-    """VCPU quotas of the standard families, on demand and spot. Other families (G, P, X, …) have their own."""
+    """Return the on-demand and spot vCPU quotas of the standard instance families.
+
+    Other families (G, P, X, …) have separate quotas.
+    """
     ask, codes = aws.servicequotas.get_service_quota, {False: "L-1216C47A", True: "L-34B43A08"}
     reply = {spot: ask(service_code="ec2", quota_code=code).value for spot, code in codes.items()}
     return [Quota(what="vCPUs", limit=limit, spot=spot, sizes=_STANDARD_FAMILIES) for spot, limit in reply.items()]

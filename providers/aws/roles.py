@@ -1,6 +1,6 @@
 """Declares and finds the IAM role of a pool's nodes.
 
-Logical names have dots, so that none begins like a node's and counts as a part of it.
+The Pulumi resource names contain dots, so that no name begins like a node's name and is mistaken for a resource of that node.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Checks whether the role can list all resources in a resource group."""
+"""Checks whether the login's Azure role can list all resources in a resource group."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from sloth.api import Found, one
 def unseen_in(group: str, parent: str) -> list[Found]:
     """Return a placeholder for the resources in `group` that the role cannot see, or an empty list if the role sees all.
 
-    Azure lists only what the role may read, but deletes a group with all that is in it. So this asks for a type that only
-    a reader of everything is granted: "not found" shows that the role has the right.
+    Azure lists only the resources that the role may read, but deletes a group with all its resources. This function therefore
+    requests a resource type that only a role with full read access may read. The response "not found" proves that the role has
+    full read access.
     """
 
     def probe() -> bool:

@@ -1,4 +1,4 @@
-"""The resources that sloth declares at Azure."""
+"""Declares the Pulumi resources of a cluster on Azure."""
 
 from __future__ import annotations
 

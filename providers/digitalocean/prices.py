@@ -1,4 +1,4 @@
-"""Prices of machines. Fields as in digitalocean/godo, sizes.go."""
+"""Reads the prices of Droplet sizes. The field names follow digitalocean/godo, sizes.go."""
 
 from __future__ import annotations
 

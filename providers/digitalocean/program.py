@@ -1,4 +1,4 @@
-"""The resources that sloth declares at DigitalOcean."""
+"""Declares the Pulumi resources of a cluster on DigitalOcean."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
 """Queries DigitalOcean for a cluster's resources and for the regions, sizes and images that the account can use.
 
-No function lists volumes, load balancers or networks: volumes are found through Droplets and by the names in the spec, load
-balancers through the account's projects, the rest by name. Others are reported by the tag's counter.
+No Pulumi function lists volumes, load balancers or networks. Volumes are found through Droplets and by the names in the spec,
+load balancers through the account's projects, and the rest by name. Any further resources show up only in the resource count of
+the cluster's tag.
 """
 
 from __future__ import annotations

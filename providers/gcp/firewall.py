@@ -1,4 +1,7 @@
-"""Firewall rules. In an existing VPC they apply only to the cluster's nodes, and come before the network's own."""
+"""Declares the firewall rules on Google Cloud.
+
+In an existing VPC, the rules apply only to the cluster's nodes and take precedence over the network's own rules.
+"""
 
 from __future__ import annotations
 

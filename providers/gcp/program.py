@@ -1,4 +1,4 @@
-"""The resources that sloth declares at Google Cloud."""
+"""Declares the Pulumi resources of a cluster on Google Cloud."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Drift at Hetzner Cloud: firewalls, networks and volumes are attached by properties of servers and volumes."""
+"""Detects drift on Hetzner Cloud. Firewalls, networks and volumes are attached through properties of servers and volumes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prices of machines. Fields as in hetznercloud/hcloud-go, package `schema`."""
+"""Reads the prices of Hetzner's server types. The field names follow hetznercloud/hcloud-go, package `schema`."""
 
 from __future__ import annotations
 

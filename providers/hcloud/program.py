@@ -1,4 +1,4 @@
-"""The resources that sloth declares at Hetzner Cloud."""
+"""Declares the Pulumi resources of a cluster on Hetzner Cloud."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Drift at Linode: a firewall lists its devices, while a device names its firewall only when it is created."""
+"""Detects drift on Linode, and reattaches firewalls.
+
+A firewall lists its devices, while a device names its firewall only when the device is created.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prices of machines. The list is public; fields as in linode/linodego, types.go."""
+"""Reads machine prices from Linode's public price list. The field names follow linode/linodego, types.go."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The resources that sloth declares at Linode."""
+"""Declares the Pulumi resources of a cluster on Linode."""
 
 from __future__ import annotations
 

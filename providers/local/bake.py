@@ -1,7 +1,7 @@
-"""Builds node images: binaries as files, images unpacked into containerd's store.
+"""Builds node images: copies binaries into the image, and unpacks container images into containerd's store.
 
-This runs in one container that lives as long as its stdin is open: when this process ends, killed or not, the container ends and
-Docker removes it with its volume.
+The build runs in one container that lives as long as its stdin is open. When this process exits or is killed, the container stops
+and Docker removes the container and its volume.
 """
 
 from __future__ import annotations

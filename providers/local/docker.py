@@ -27,9 +27,9 @@ _CAUSES = (
 
 @dataclass(frozen=True)
 class Docker:
-    """Runs `docker` subcommands. Arguments must not contain secrets: pass them through `stdin`.
+    """Runs `docker` subcommands. Pass secrets through `stdin`, never as arguments.
 
-    Each has its own session, so that Ctrl-C reaches only sloth, which lets the current step finish.
+    Each subcommand runs in its own session, so that Ctrl-C reaches only sloth, which lets the current step finish.
     """
 
     program: str = "docker"

@@ -1,4 +1,4 @@
-"""The node image, keyed by its content: built once and reused by every cluster with the same needs."""
+"""Builds and caches the Docker image for nodes. Clusters that need the same content share one image."""
 
 from __future__ import annotations
 

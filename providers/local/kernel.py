@@ -14,9 +14,9 @@ _NETWORK = "sloth-br-netfilter"
 
 
 def prepare_kernel(docker: Docker, image: str, mode: str) -> str:
-    """Load missing modules and return kube-proxy's mode. A reboot unloads them, so every start of nodes needs this.
+    """Load missing kernel modules, and return the mode that kube-proxy can use.
 
-    Raises MachinesError.
+    A reboot unloads the modules, so call this function whenever nodes start. Raises MachinesError.
     """
     features = _probe_kernel_features(docker, image, mode)
     if not features.issuperset(_MODULES):
@@ -55,7 +55,7 @@ def _probe_kernel_features(docker: Docker, image: str, mode: str) -> set[str]:
 
 
 def _load_modules_with_docker(docker: Docker) -> None:
-    """Make Docker load br_netfilter by creating a temporary network.
+    """Make Docker load br_netfilter by creating a temporary network with inter-container communication disabled.
 
     Since 27.3, Docker loads the module only for such a network (moby: libnetwork/drivers/bridge).
     """

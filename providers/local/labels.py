@@ -1,4 +1,4 @@
-"""Names and labels of this provider's resources, and their listing."""
+"""Defines the names and labels of the local provider's Docker resources, and lists a cluster's containers."""
 
 from __future__ import annotations
 

@@ -96,9 +96,9 @@ class LocalMachines(Machines):
         return [*found, *(f"network {name}" for name in self._labelled("network")), *self._describe_volumes()]
 
     def _describe_volumes(self) -> list[str]:
-        """Describe the cluster's volumes by container.
+        """Describe each of the cluster's volumes by the container that mounts the volume.
 
-        A volume's name of 64 random digits is shown only if it has no container.
+        A volume's name consists of 64 random digits, so the name is shown only for a volume without a container.
         """
         volumes, found = set(self._labelled("volume")), []
         words = ("ps", "--all", "--no-trunc", "--filter", f"label={CLUSTER}={self.spec.name}")

@@ -68,7 +68,7 @@ def mounts_of(options: Mapping[str, Any]) -> list[Mount]:
 
 
 def check(pool: PoolSpec) -> Iterator[ConfigError]:
-    """Refuse paths in nodes that the system uses, and those that are used twice."""
+    """Reject a mount's `nodePath` if the path belongs to the node's system or is used twice."""
     paths = [_normalize_path(each["nodePath"]) for each in pool.options.get("mounts", ())]
     for index, path in enumerate(paths):
         problem = "is used twice" if path in paths[:index] else "belongs to the node's system" if _is_system_path(path) else ""

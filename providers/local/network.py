@@ -1,4 +1,4 @@
-"""The cluster's own bridge network: a free subnet, and an address for each container."""
+"""Creates the cluster's Docker bridge network in a free subnet, and chooses an address for each container."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Ports on 127.0.0.1 that belong to a container permanently, even while it is stopped."""
+"""Finds free ports on 127.0.0.1 for containers. A container keeps its ports permanently, even while stopped."""
 
 from __future__ import annotations
 

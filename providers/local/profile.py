@@ -30,7 +30,8 @@ _KUBELET_CGROUP_V1: dict[str, Any] = {"cgroupDriver": "cgroupfs", "failCgroupV1"
 def can_measure_storage(storage_driver: str) -> bool:
     """Return whether a kubelet can measure a node's root file system with this Docker storage driver.
 
-    With the others cAdvisor needs the machine's block devices or programs, and the kubelet would not start without them.
+    With btrfs, zfs or devicemapper, cAdvisor needs the host's block devices or programs. Without these, the kubelet would not
+    start.
     """
     return storage_driver not in ("btrfs", "zfs", "devicemapper")
 

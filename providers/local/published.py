@@ -1,7 +1,7 @@
 """Publishes the local ports that the spec lists in the provider's `ports`, through a single forwarding container.
 
-HAProxy leads TCP to all nodes. It has no UDP, which the kernel translates to the first node.
-Nodes publish none of them, so they can change without a new node.
+HAProxy forwards TCP to all nodes. HAProxy does not support UDP, so the kernel forwards UDP to the first node. The node containers
+publish none of these ports, so the ports can change without recreating a node.
 """
 
 from __future__ import annotations

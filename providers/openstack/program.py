@@ -1,4 +1,4 @@
-"""The resources that sloth declares at an OpenStack cloud."""
+"""Declares the Pulumi resources of a cluster on an OpenStack cloud."""
 
 from __future__ import annotations
 

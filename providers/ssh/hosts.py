@@ -1,4 +1,4 @@
-"""The list of existing hosts, as machines."""
+"""Presents the existing hosts that the spec lists as the cluster's machines."""
 
 from __future__ import annotations
 

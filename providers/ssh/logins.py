@@ -42,9 +42,9 @@ def clear_login_caches() -> None:
 
 
 def choose_users(config: HostConfig, given: str) -> tuple[str, str]:
-    """Return the login user, and a fallback user to try if the host rejects the first.
+    """Return the login user, and a fallback user to try if the host rejects the login user.
 
-    Where nothing names a user, ssh takes the local one, and specs have always meant root.
+    If no user is configured, ssh uses the local user's name, whereas a spec without a user has always meant root.
     """
     if given:
         return given, ""

@@ -1,7 +1,7 @@
 """Manages servers directly through Vultr's API instead of Pulumi.
 
-The engine's plugin asks for "VPC 2.0" after it has created, read or updated a server, and Vultr has removed that API
-(terraform-provider-vultr, issue 753). Properties keep the plugin's names, so that stacks which it has written stay valid.
+The Pulumi plugin queries the "VPC 2.0" API after creating, reading or updating a server, and Vultr has removed that API
+(terraform-provider-vultr, issue 753). The properties keep the plugin's names, so that stacks written by the plugin stay valid.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Drift at Vultr: attachments of instances and volumes, and rules that were added to the firewall group."""
+"""Detects drift on Vultr: changed attachments of instances and volumes, and rules added to the firewall group."""
 
 from __future__ import annotations
 

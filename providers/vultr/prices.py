@@ -1,4 +1,4 @@
-"""Prices of machines. The list is public; `location_cost` has the regions that cost more."""
+"""Reads machine prices from Vultr's public price list. The field `location_cost` lists the regions that cost more."""
 
 from __future__ import annotations
 

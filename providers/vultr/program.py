@@ -1,4 +1,4 @@
-"""The resources that sloth declares at Vultr."""
+"""Declares the Pulumi resources of a cluster on Vultr."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Queries Vultr for a cluster's resources and for the regions, plans and operating systems that the account can use.
 
-Only `getInstances` lists; unlike `getInstance`, it does not ask for the removed VPC 2.0.
-Other functions find a single match and fail otherwise, so they are called by name.
+`getInstances` is the only Pulumi function that returns a list. Unlike `getInstance`, it does not query the removed VPC 2.0 API.
+The other functions fail unless exactly one resource matches, so other resources are looked up by name.
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ def list_metallb_ranges(addons: Iterable[AddonSpec]) -> list[str]:
 
 
 def find_range_fault(text: str, others: Sequence[str], spec: ClusterSpec) -> str:
-    """Return why an entry of `addresses` cannot be used beside the others; "" if it can."""
+    """Return why the entry `text` of MetalLB's `addresses` cannot be used together with `others`, or "" if it is usable."""
     span = _parse_address_range(text)
     if not span:
         return "is neither FIRST-LAST in rising order nor a network"
@@ -57,9 +57,9 @@ def describe_removed_addresses(before: ClusterSpec, spec: ClusterSpec) -> Iterat
 
 
 def describe_off_network_ranges(spec: ClusterSpec, networks: Sequence[IPv4Network]) -> Iterator[str]:
-    """Yield a warning for each IPv4 entry outside all node networks.
+    """Yield a warning for each IPv4 address range of MetalLB that lies outside all node networks.
 
-    Its Services look healthy, but no neighbouring machine sends traffic to them.
+    Services in such a range look healthy, but no neighbouring machine sends traffic to these Services.
     """
     for text in list_metallb_ranges(spec.addons):
         if ":" not in text and not any(_overlaps(_parse_address_range(text), _network_to_range(network)) for network in networks):

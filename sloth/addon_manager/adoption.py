@@ -1,7 +1,7 @@
-"""Finds a release that Helm installed, and the rendered objects that the release runs. See docs/decisions/0029-charts.md.
+"""Plans how sloth takes over a release that Helm installed: finds the release and its running objects.
 
-Helm's revisions are not signed. So they only say where to look: each value that is applied comes from the spec's chart, or
-is in the cluster already.
+Helm's revisions are not signed, so sloth uses a revision only to locate objects. Every applied value comes from the spec's chart
+or is already in the cluster. See docs/decisions/0029-charts.md.
 """
 
 from __future__ import annotations
@@ -230,7 +230,10 @@ def _lacks_generated_keys(running: Sequence[Object], rendered: Sequence[Object])
 
 
 def _read_running_objects(renderer: ChartRenderer, rendered: Sequence[Object], stored: Sequence[Object]) -> list[Object] | None:
-    """Return the `stored` objects, with live values wherever they differ from `rendered`. Return None if such a value is gone."""
+    """Return the `stored` objects, using the cluster's live value for each field that differs from `rendered`.
+
+    Return None if a needed live value no longer exists.
+    """
     fresh = {get_object_identity(item): item for item in rendered}
     live = {get_object_identity(item): item for item in _read_live_objects(renderer, stored)}
     found = []

@@ -1,4 +1,7 @@
-"""Manages one addon's objects as an apply set of `client.manifests`: compared with the cluster, and applied with a history."""
+"""Compares one addon's objects with the cluster, and applies the objects with a revision history.
+
+The objects are managed as an apply set of `client.manifests`.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +60,7 @@ def is_helm_manager(entry: Object) -> bool:
 
 
 def list_helm_managers(objects: Sequence[Object], client: Client) -> list[str]:
-    """Return the names under which Helm has written these objects."""
+    """Return the field manager names with which Helm has written these objects."""
     entries = [
         entry for live in fetch_live_objects(objects, client) if live for entry in live["metadata"].get("managedFields") or ()
     ]
@@ -122,7 +125,10 @@ def plan_apply_set(
 
 
 def select_public_objects(objects: Sequence[Object]) -> list[Object]:
-    """Return what a deploy with only a kubeconfig reads from a revision: an application's marker, and its domains."""
+    """Select an application's marker ConfigMap and Ingress domains from a revision's objects.
+
+    A deploy that has only a kubeconfig reads these parts of the revision.
+    """
     plain = [item for item in objects if RELEASE_NAME not in (item["metadata"].get("annotations") or {})]
     markers = [item for item in plain if (item["kind"], item["metadata"]["name"]) == ("ConfigMap", _get_marker_name(item))]
     sites = [
@@ -188,9 +194,7 @@ def _refuse_dropped_api_versions(addon: str, version: str, problems: Sequence[Sl
 def refuse_foreign_installation(addon: str, plan: Proposal, client: Client, *, release: ReleaseIdentity | None = None) -> None:
     """Raise KubernetesError if a first install would take over objects that someone else installed.
 
-    The objects of a chart's `release` are allowed.
-
-    What a removal has kept is still the addon's.
+    The objects of a chart's `release` are allowed. Objects that were kept when the addon was removed still belong to the addon.
     """
     if plan.plan.before:
         return
@@ -233,10 +237,9 @@ def refuse_takeover(
 ) -> None:
     """Raise KubernetesError if an installed addon would take over another addon's object.
 
-    A chart, which has a `release`, may take over nobody else's object.
-
-    As in Helm (pkg/action/validate.go), a chart does take those that are annotated with its release.
-    `exclusive` lists the kinds of which the addon takes nobody's object either.
+    A chart (an addon with a `release`) must not take over any other existing object either. As in Helm (pkg/action/validate.go),
+    objects that are annotated with the chart's release are exempt. `exclusive` lists the kinds for which any addon is refused an
+    existing object.
     """
     from sloth.kube.applying.inventory import has_keep_annotation
 

@@ -66,9 +66,9 @@ def build_connection_facts(addon_spec: AddonSpec, seed: str) -> dict[str, Any]:
 
 
 def allow_eviction(item: dict[str, Any]) -> dict[str, Any]:
-    """Mark the `emptyDir` volumes of a workload as scratch space: else cluster-autoscaler never removes the node of its pod.
+    """Mark a workload's `emptyDir` volumes as scratch space, so that cluster-autoscaler may remove the pod's node.
 
-    Addons get it only in clusters with an autoscaled pool, because the annotation restarts the pods.
+    Addons get this annotation only in clusters with an autoscaled pool, because adding the annotation restarts the pods.
     """
     template = item["spec"]["template"] if item["kind"] in ("Deployment", "StatefulSet") else {}
     names = [volume["name"] for volume in template.get("spec", {}).get("volumes") or () if "emptyDir" in volume]

@@ -1,7 +1,7 @@
-"""Compares a spec with the components that its distribution bundles: which run, conflict with addons, or are disabled.
+"""Determines which of a distribution's bundled components run, conflict with addons, or are disabled by the spec.
 
-K3s and RKE2 delete a disabled component with its kinds and their objects. So only `spec.kubernetes.disable` removes one from a
-running cluster; an entry in `spec.addons` never does.
+K3s and RKE2 delete a disabled component together with its custom kinds and their objects. Therefore only
+`spec.kubernetes.disable` removes a component from a running cluster; an entry in `spec.addons` never does.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _STORAGE = "storage"
 
 
 def list_bundled_components(spec: ClusterSpec, version: str) -> list[Component]:
-    """Return what the spec's distribution bundles in that version."""
+    """Return the components that the spec's distribution bundles in `version`."""
     return [component for component in BUNDLED.get(spec.kubernetes.distribution, ()) if component.is_in_version(version)]
 
 
@@ -98,8 +98,8 @@ def build_disable_settings(spec: ClusterSpec, version: str) -> dict[str, Any]:
 def find_isolated_namespaces(policy: str, client: Client) -> list[str]:
     """Return the namespaces that have the CIS profile's NetworkPolicy.
 
-    The spec cannot tell: the policy outlives the profile, and users may delete it. Without it, a policy that is meant to let
-    someone in would shut all others out.
+    The spec does not show these namespaces, because the policy outlives the profile and users may delete the policy. In a
+    namespace without the CIS policy, adding a policy that allows one client would block all other clients.
     """
     found = client.list("networkpolicies", "*", fields=f"metadata.name={policy}")
     return [item["metadata"]["namespace"] for item in found]

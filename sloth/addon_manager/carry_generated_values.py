@@ -66,10 +66,13 @@ class _RandomField:
 
 
 class KeptValues:
-    """The rendering `first` with the generated values of the `previous` objects, of which later ones take precedence.
+    """Copies the values that a chart generated earlier, found in the `previous` objects, into the new rendering `first`.
 
-    `second` is another rendering of the same inputs, and shows what is random. `intact` has the random fields that lose no
-    value, even if their other text changes. `lost` has the fields whose old value could not be carried over.
+    Later objects in `previous` take precedence. `second` is another rendering of the same inputs, and reveals which fields are
+    random.
+
+    `intact` holds the random fields that keep all their generated values, even if the text around the values changes. `lost`
+    holds the fields whose old value could not be carried over.
     """
 
     def __init__(self, first: Sequence[Object], second: Sequence[Object], previous: Sequence[Object]) -> None:
@@ -215,9 +218,10 @@ def _has_same_configuration(objects: Sequence[Object], fields: Sequence[_RandomF
 
 
 def _list_outdated_certificates(texts: Sequence[str], values: Mapping[str, str]) -> set[str]:
-    """Return the new certificates and their keys that must be used, with all others of the same CA.
+    """Return the newly rendered certificates and keys that must replace the previous certificates and keys.
 
-    That applies if a certificate is new, has other names, or has passed half of its lifetime.
+    If a certificate has no predecessor, has different names, or has passed half of its lifetime, all certificates of the same CA
+    are replaced.
     """
     certificates = {text: found for text in texts if (found := _load_certificate(text))}
     issuers = set()

@@ -1,4 +1,7 @@
-"""Decides whether a chart needs a new revision, and which rendering it gets. docs/decisions/0029-charts.md has the reasons."""
+"""Decides whether a chart needs a new revision, and which rendered objects the revision contains.
+
+docs/decisions/0029-charts.md gives the reasons.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ _LOOKUP_CHANGED_NOTE = (
 
 @dataclass(frozen=True)
 class ChartRelease:
-    """One chart of the spec in one cluster."""
+    """Plans the revisions of one of the spec's Helm charts in one cluster."""
 
     spec: AddonSpec
     version: str
@@ -122,9 +125,10 @@ class ChartRelease:
         )
 
     def _may_miss_lookup(self, release: Release, state: State) -> bool:
-        """Return whether a `lookup` may have an effect that `_is_outdated` cannot see.
+        """Return whether a Helm `lookup` in the chart may have an effect that `_is_outdated` cannot detect.
 
-        That is no reason to upgrade: the chart's own hooks and pods may change the answer again each time.
+        Such an effect is no reason to upgrade, because the chart's own hooks and pods may change the lookup's result again after
+        every upgrade.
         """
         origin = release.origin
         if origin.baseline is None:
@@ -253,7 +257,10 @@ class ChartRelease:
         return replace(revision, release=release, earlier=[*moved, *self._stored_revisions], renewals=renewals)
 
     def _read_moved_revisions(self) -> list[Release]:
-        """Return the addon's revisions in its former namespace. Raises KubernetesError if they have another name."""
+        """Return the addon's revisions in its former namespace.
+
+        Raises KubernetesError if the revisions have a different release name.
+        """
         identity = self._renderer.identity
         found = [] if self._current_revisions else [release for release in self.releases.read() if release.identity != identity]
         for release in found:
@@ -370,7 +377,10 @@ class ChartRelease:
         return replace(fresh, release=replace(fresh.release, objects=objects, hooks=hooks), random={})
 
     def _find_earlier_generated_keys(self, present: Mapping[SecretKey, str]) -> set[SecretKey]:
-        """Return the keys that were generated before. A chart that looks them up renders the same values twice."""
+        """Return the Secret keys whose values the chart generated earlier.
+
+        Comparing two renderings does not reveal these keys if the chart looks up the existing values.
+        """
         found = {key for release in self._current_revisions for key in release.origin.generated or ()}
         unnoted = [release for release in self._current_revisions if release.origin.generated is None]
         unknown = list_secret_values([item for release in unnoted for item in release.objects])
@@ -433,7 +443,10 @@ class ChartRelease:
         return [item for item in own if item["kind"] not in KINDS_WITH_CONTENT]
 
     def _runs_without_release(self) -> bool:
-        """Return whether sloth has applied this chart before it kept releases, or its revisions were deleted."""
+        """Return whether the chart's objects are in the cluster without a stored release.
+
+        This happens if sloth applied the chart before sloth stored releases, or if the revisions were deleted.
+        """
         applied = {
             get_object_identity(item)
             for item in self._live_objects

@@ -120,9 +120,8 @@ def managed_region(spec: ClusterSpec) -> str:
 def list_default_storage_addons(spec: ClusterSpec) -> list[AddonSpec]:
     """Return the addons whose StorageClass is the default in a cluster with cloud storage.
 
-    The spec decides; otherwise the first cloud's addon is the default.
-
-    Other storage without the value `default` always marks its class.
+    The spec's choice takes precedence; otherwise the first cloud's addon is the default. A storage addon that does not offer the
+    value `default` always marks its StorageClass as the default.
     """
     if not list_providers_with_addon(spec, VOLUMES):
         return []

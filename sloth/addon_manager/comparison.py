@@ -1,4 +1,4 @@
-"""The result of comparing an addon with the cluster, and its description without secrets."""
+"""Holds the result of comparing an addon with the cluster, and describes the changes without revealing secrets."""
 
 from __future__ import annotations
 
@@ -61,10 +61,11 @@ def keyed_digest(key: str, value: object) -> str:
 def describe_changes(changes: Sequence[Change], *, confidential: bool = False, open_values: object = None) -> list[ObjectChange]:
     """Describe the changes for display, without secrets. `confidential` means that the addon has or had secret references.
 
-    A template can put a secret anywhere, in any encoding, and nobody knows the previous one any more. So beside secret
-    references, or a Secret that changes, only the paths of fields are shown.
+    A template can put a secret anywhere, in any encoding, and the previous secret is no longer known. So if the addon has secret
+    references or a Secret changes, only the paths of the fields are shown.
 
-    `open_values`: a chart's values in a spec without secrets. A new value that only repeats one of them is shown.
+    `open_values` holds a chart's values from a spec without secrets. A new value is shown if it only repeats a value in
+    `open_values`.
     """
     if not any(each.fields for each in changes):
         return [_to_object_change(each, ()) for each in changes]
@@ -110,7 +111,10 @@ def _list_settings(values: object) -> Iterator[tuple[str, str]]:
 
 
 def _is_value_from_spec(field: Field, written: Collection[tuple[str, str]]) -> bool:
-    """Return whether the new value is written under the same key. The value alone may be a password too, such as `admin`."""
+    """Return whether the spec sets the field's new value under the same key.
+
+    Matching the value alone is not enough, because a value such as `admin` may also be a password.
+    """
     if field.after.startswith("{"):
         with suppress(ValueError):
             return all((key, str(value)) in written for key, value in json.loads(field.after, object_pairs_hook=list))

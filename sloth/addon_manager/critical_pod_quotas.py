@@ -1,4 +1,7 @@
-"""ResourceQuotas for pods of the critical priority classes, which GKE admits outside kube-system only with one."""
+"""Adds ResourceQuotas for pods of the critical priority classes.
+
+Outside kube-system, GKE allows such pods only in a namespace that has such a quota.
+"""
 
 from __future__ import annotations
 

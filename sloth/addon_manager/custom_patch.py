@@ -1,6 +1,7 @@
-"""Patches of custom kinds: a JSON merge patch, except that the lists of pods and Services are merged by their usual keys.
+"""Applies patches to custom resources.
 
-Operators embed pod templates in their kinds. A patch of one container must not drop the others.
+A patch is a JSON merge patch, except that lists in pod and Service specs are merged by their usual keys. Operators embed pod
+templates in custom resources, and a patch of one container must not drop the other containers.
 """
 
 from __future__ import annotations

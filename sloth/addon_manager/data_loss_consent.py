@@ -16,11 +16,13 @@ _KEEP_VALUE = "To keep a value, give it to the addon in `secrets` or `values`."
 
 
 class Consent:
-    """The user's consent to data loss in addons.
+    """Tracks the user's consent to data loss in addons.
 
-    `confirm` raises unless the user says yes; without `confirm`, nobody can be asked. With `lose_data`, no question is needed.
+    `confirm` asks the user, and raises unless the user agrees. Without `confirm`, the user cannot be asked. With `lose_data`, no
+    question is needed.
 
-    `shown`: the losses that were listed before the first change. They need no further question, and no other loss is allowed.
+    `shown` holds the losses that were listed before the first change. These losses need no further question, and no other loss is
+    allowed.
     """
 
     def __init__(
@@ -39,7 +41,7 @@ class Consent:
         return cls(lose_data=lose_data, confirm=cluster.confirm, shown=cluster.shown_losses)
 
     def require(self, addon: str, losses: Sequence[AddonLoss]) -> None:
-        """Continue only if these losses are allowed. Each is asked about once. Raises KubernetesError, UsageError."""
+        """Require the user's consent to these losses, asking at most once per loss. Raises KubernetesError, UsageError."""
         self.require_all({addon: losses})
 
     def require_all(self, addons: AddonLosses) -> None:

@@ -1,4 +1,7 @@
-"""Decides what addons do about the losses that `sloth.kube.losses` finds: keep the data, ask, or need `--allow-data-loss`."""
+"""Decides how an addon change handles each data loss: keep the data, ask the user, or require `--allow-data-loss`.
+
+`sloth.kube.losses` finds the losses.
+"""
 
 from __future__ import annotations
 
@@ -36,9 +39,10 @@ _MAX_PATHS = 5  # in the sentence about a definition
 def exclude_data_deletions(
     proposal: Proposal, client: Client, *, generated: Collection[SecretKey] | None = None, strays: Sequence[Object] = ()
 ) -> Proposal:
-    """Return the proposal without the deletions of volumes, and of Secrets whose values are in no source.
+    """Return the proposal without the deletions of volumes and of Secrets whose values no source can restore.
 
-    `generated`: None if that is unknown; then every Secret of a chart counts. `strays`: live objects outside the set that go too.
+    `generated` holds the Secret keys that the chart generated. If it is None, the keys are unknown and every Secret of a chart is
+    kept. `strays` are live objects outside the apply set that are also due for deletion.
     """
     known = {change.entry.key for change in proposal.changes}
     extra = [
@@ -143,9 +147,10 @@ def _summarize_paths(paths: Sequence[str]) -> str:
 
 
 def find_crds_to_skip(definitions: Sequence[Object], client: Client) -> dict[str, str]:
-    """Return a note, by name, for each CRD in `crds/` that is left unchanged, as Helm does with all such CRDs.
+    """Map the name of each CRD in `crds/` that must stay unchanged to a note with the reason.
 
-    Those are older ones, which only take fields away, and those that would cost an object a field or make it invalid.
+    A CRD is skipped if the chart's version is older (it only removes fields), or if an existing object would lose a field or
+    become invalid. Helm skips all existing CRDs in `crds/`.
     """
     found = {}
     for item, live in zip(definitions, fetch_live_objects(definitions, client), strict=True):
@@ -165,7 +170,8 @@ def describe_regenerated_values(
 ) -> list[AddonLoss]:
     """Return a loss for each of these objects in which generated values are replaced.
 
-    Scripts pass --yes to every run. So that is not enough beside `volumes`, nor if the values were `promised` to stay.
+    Scripts pass --yes to every run. Therefore --yes is not enough consent if `volumes` may need the old values, or if the values
+    were `promised` to stay.
     """
     found = []
     for item in objects:

@@ -74,9 +74,9 @@ class Addon:
     values: Mapping[str, Any] = field(default_factory=dict)  # JSON Schema
 
     def release(self, kubernetes: str, installed: str = "") -> Release | None:
-        """Return the release for a Kubernetes version, or None if all are known to fail there.
+        """Choose the addon's release for a Kubernetes version, or return None if all releases are known to fail there.
 
-        That is the installed one, else the newest that supports the version, else the newest untested one.
+        The installed release is preferred, then the newest release that supports the version, then the newest untested release.
         """
         usable = self.usable_releases(kubernetes)
         if not usable:

@@ -121,7 +121,7 @@ class ExternalAddon:
 
     @staticmethod
     def lock_entry(entry: AddonSpec, client: Client, say: Say) -> AbstractContextManager[None]:
-        """Return the lock to hold while an entry is compared and installed. Only applications and databases have one."""
+        """Return the lock to hold while an addon is compared and installed. Only applications and databases need a lock."""
         return nullcontext()
 
     def _read_objects(self, source: Source) -> Sequence[Object]:
@@ -280,9 +280,9 @@ class ExternalAddon:
     def install(
         self, comparison: Comparison, seal: Seal | None, consent: Consent, say: Say, wait: Callable[[Sequence[Entry]], None]
     ) -> list[Entry]:
-        """Apply what `compare` found, with the hooks. Returns the addon's objects. Raises SlothError, ManyErrors.
+        """Apply the changes that `compare` found, run the hooks, and return the addon's objects.
 
-        `wait` gets the applied objects, before the post hooks run.
+        `wait` is called with the applied objects before the post hooks run. Raises SlothError, ManyErrors.
         """
         self._begin(comparison, consent, say)
         if not (self._chart and self._revision):

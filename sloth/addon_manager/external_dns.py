@@ -1,7 +1,7 @@
 """Configures the addon `external-dns` from `spec.network.dns`, unless the addon names its own provider.
 
-Every flag of external-dns is also a variable (`DefaultEnvars` in its pkg/apis/externaldns/types.go), which keeps keys out of
-arguments.
+Every flag of external-dns can also be set as an environment variable (`DefaultEnvars` in its pkg/apis/externaldns/types.go). This
+keeps credentials out of the command line.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ def _decode_base64(value: str) -> bytes:
 
 
 def find_volumes(addon: str, objects: Sequence[Object], client: Client) -> list[str]:
-    """Return the titles of the existing volumes that these objects have or use. In doubt, a claim counts."""
+    """Return the titles of the existing volumes that these objects define or use. A PVC is included in case of doubt."""
     names = {addon, *(get_field(item, ("metadata", "annotations", RELEASE_NAME)) or addon for item in objects)}
     found = []
     for namespace in sorted({item["metadata"].get("namespace", "") for item in objects} - {""}):

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 def find_helm_additions(stored: Sequence[Release], client: Client) -> list[Object]:
     """Return the live objects of the revisions that sloth did not write.
 
-    Anybody may have written such a revision. So an object counts only if it says itself that it belongs to the release.
+    Anybody may have written such a revision, so an object is returned only if its own metadata marks it as part of the release.
     """
     found = {}
     for release in stored:

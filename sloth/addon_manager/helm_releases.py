@@ -1,4 +1,4 @@
-"""Revisions of a chart in Helm's own storage format, so that `helm list`, `history`, `get` and `test` work.
+"""Stores and reads a chart's revisions in Helm's own format, so that `helm list`, `history`, `get` and `test` work.
 
 Source: helm/helm, pkg/storage/driver (secrets.go, util.go) and pkg/release/v1.
 """
@@ -137,9 +137,10 @@ def list_installed(stored: Sequence[Release]) -> list[Release]:
 
 @dataclass(frozen=True)
 class Releases:
-    """The revisions of one addon.
+    """Reads and writes the Helm revisions of one addon.
 
-    They are signed with `key`: whoever may write Secrets in the namespace must not choose what an administrator applies.
+    The revisions are signed with `key`, so that a user who may write Secrets in the namespace cannot control which objects an
+    administrator applies.
     """
 
     name: str
@@ -170,7 +171,10 @@ class Releases:
         return signed | {identity for identity in others if any(map(identity.is_annotated_on, members))}
 
     def read_release_revisions(self, release: ReleaseIdentity) -> list[Release]:
-        """Return all revisions of that release, oldest first. Raises KubernetesError if it is another addon's; ApiError."""
+        """Return all revisions of `release`, oldest first.
+
+        Raises KubernetesError if the release belongs to another addon. Raises ApiError.
+        """
         secrets = self.client.list("secrets", release.namespace, labels=f"owner=helm,name={release.name}")
         for secret in secrets:
             owner = secret["metadata"]["labels"].get(LABEL, self.name)

@@ -101,7 +101,7 @@ def format_hook_names(hooks: Iterable[Object]) -> str:
 
 @dataclass(frozen=True)
 class Replacements:
-    """What happens to existing objects that have the same names as hooks. Helm would delete them all."""
+    """The effect of running hooks on existing objects that have the same names. Helm would delete all such objects."""
 
     staying: set[Identity]  # are used as they are
     losses: list[AddonLoss]  # by replacing the others
@@ -201,7 +201,8 @@ def find_running_hook(run: HookRun, event: str, hooks: Sequence[Object], client:
 def run_hooks(run: HookRun, event: str, hooks: Sequence[Object], client: Client, say: Say, *, consent: Consent) -> None:
     """Run the hooks of `event` in sequence. Jobs and Pods must succeed. Raises KubernetesError, UsageError, ApiError.
 
-    A hook that is still running is awaited, and those before it are not repeated: it may be using their objects.
+    If a hook from an earlier run is still running, wait for that hook. The preceding hooks are not repeated, because the running
+    hook may be using their objects.
     """
     addon = run.release.addon
     hooks = select_hooks(event, hooks)
@@ -313,11 +314,10 @@ def _wait_for_hook(live: Object, client: Client, report: Say, seconds: float) ->
 
 
 def _watch_hook(live: Object, version: str, client: Client) -> tuple[Object | None, str]:
-    """Watch a hook until it ends or a short time has passed. Return the object and the resource version from which to continue.
+    """Watch a hook until the hook ends or a short time has passed.
 
-    The object is None if it was deleted before it ended.
-
-    Only a watch sees how a Job ends that is deleted at once, by `ttlSecondsAfterFinished: 0`.
+    Return the hook's object and the resource version from which to continue. The object is None if the hook was deleted before it
+    ended. A watch is needed to see the result of a Job that `ttlSecondsAfterFinished: 0` deletes immediately.
     """
     from sloth.kube import ApiError
 

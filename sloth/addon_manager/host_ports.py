@@ -1,4 +1,4 @@
-"""Applies the rule of `sloth scan` about host ports and source ranges to an addon before it is installed."""
+"""Detects, before installation, that an addon's host ports bypass its source ranges. Uses the rule of `sloth scan`."""
 
 from __future__ import annotations
 

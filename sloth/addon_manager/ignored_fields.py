@@ -1,7 +1,7 @@
-"""Leaves the fields in an addon's `ignore` as they are in the cluster.
+"""Preserves the live values of the fields that an addon's `ignore` lists.
 
-A field that another manager owns is left out, so that nothing is overwritten that they write meanwhile. Any other is sent with
-its live value: server-side apply would remove it otherwise.
+A field that another field manager owns is omitted, so that sloth does not overwrite that manager's concurrent changes. Every
+other ignored field is sent with its live value, because server-side apply would otherwise remove the field.
 """
 
 from __future__ import annotations

@@ -88,7 +88,10 @@ def needs_host_ports(spec: ClusterSpec) -> bool:
 
 
 def with_surge_rollout(item: dict[str, Any]) -> dict[str, Any]:
-    """Let a DaemonSet start a new pod before it ends the old one, unless both need a port of the node or a patch has decided."""
+    """Let a DaemonSet start a new pod before stopping the old pod.
+
+    The DaemonSet stays unchanged if both pods would need the same port on the node, or if a patch has set the update strategy.
+    """
     if item["kind"] != "DaemonSet":
         return item
     from sloth.kube.workloads.view import part, parts  # `sloth validate` does without the client
@@ -102,7 +105,10 @@ def with_surge_rollout(item: dict[str, Any]) -> dict[str, Any]:
 
 
 def _find_listening_pools(spec: ClusterSpec) -> tuple[str, list[PoolSpec]]:
-    """Return the ingress controller's name, and the pools whose own addresses lead to it: none behind a load balancer."""
+    """Return the ingress controller's name, and the pools whose node addresses reach the controller.
+
+    The list of pools is empty if the controller is behind a load balancer.
+    """
     enabled = [(addon_spec, load_addon_for_spec(addon_spec)) for addon_spec in spec.addons if addon_spec.enabled]
     pools = [pool for pool in spec.pools if pool.count or pool.autoscale]
     if has_bundled_ingress(spec):
@@ -189,7 +195,10 @@ def find_address_pool(spec: ClusterSpec) -> PoolSpec | None:
 
 
 def list_keeping_pools(spec: ClusterSpec, provider: str) -> list[str]:
-    """List the provider's pools that keep their addresses: by their option, or else because visitors come to those addresses."""
+    """List the provider's pools that keep their public addresses.
+
+    A pool's own option takes precedence. Without the option, a pool keeps its addresses if visitors connect to these addresses.
+    """
     cloud = find_cloud(provider)
     serving = _list_dns_record_pools(spec) if cloud and cloud.abilities.addresses and _opens_ingress_ports(spec) else []
     pools = [pool for pool in spec.pools if pool.provider == provider and pool.options.get("public") is not False]

@@ -55,7 +55,7 @@ class ExternalInstallation:
 
 @dataclass(frozen=True, kw_only=True)
 class PrecedingAddons:
-    """The addons before this one, which are not installed yet when a plan is made."""
+    """Describes the addons that are installed before the current addon. During a plan, they are not installed yet."""
 
     changing: bool = False
     definitions: Sequence[Object] = ()

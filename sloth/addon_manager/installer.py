@@ -1,6 +1,7 @@
-"""Compares addons with what runs in a cluster, and installs them.
+"""Compares addons with the objects in a cluster, and installs the addons.
 
-Those of the catalogue go side by side. Others follow one by one in the order of the spec, so each can build on those before it.
+Catalogue addons are installed in parallel. Other addons follow one by one in the order of the spec, so that each addon can depend
+on the preceding addons.
 """
 
 from __future__ import annotations
@@ -234,7 +235,7 @@ class Installer:
         return True
 
     def _report_unready(self, name: str, error: KubernetesError, say: Say) -> None:
-        """Raise the error of a wait, keep it for the end of the run, or only show it."""
+        """Handle an error from waiting for an addon: raise the error, save it for the end of the run, or only show it."""
         if self.insist or error.code not in _NOT_READY_CODES:
             raise error
         if not self.collects_failures:

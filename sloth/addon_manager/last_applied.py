@@ -73,7 +73,7 @@ def _read_last_applied(addon: str, client: Client, seal: Seal | None) -> list[Ob
 
 
 def has_outdated_text(first: Sequence[Object], second: Sequence[Object], stored: Sequence[Object], values: object) -> bool:
-    """Return whether a random field has a word in both renderings that the stored one lacks."""
+    """Return whether a random field contains a word that both new renderings share but the stored rendering lacks."""
     outlines = [build_unordered_outline(objects) for objects in (first, second, stored)]
     words_of_values = set(_list_words(values))
     for path in find_differences(outlines[0], outlines[1]):

@@ -1,4 +1,7 @@
-"""Converts the fingerprint of a chart revision from sloth 0.1 to the baseline that later revisions have."""
+"""Migrates a chart revision from sloth 0.1 by converting the revision's fingerprint to a `Baseline`.
+
+Both hold digests that show whether the chart would now render different objects.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,9 @@ _MISMATCH = "unknown"  # equals no digest
 
 
 def convert_fingerprint(release: Release, renderer: ChartRenderer) -> Release:
-    """Return the revision with a baseline that is outdated if the fingerprint is. Raises SlothError.
+    """Return the revision with a baseline built from its fingerprint. An outdated fingerprint gives an outdated baseline.
 
-    The conversion renders the chart, so the renderer must have the inputs of this revision.
+    The conversion renders the chart, so the renderer must have the inputs of this revision. Raises SlothError.
     """
     fingerprint, key = release.fingerprint, renderer.key
     if fingerprint is None or release.state is None or release.origin.baseline:

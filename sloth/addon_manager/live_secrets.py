@@ -1,4 +1,7 @@
-"""Reads the secrets that an environment's addons have in the cluster, so that they stay until the environment has its own."""
+"""Reads the secret values that an environment's addons currently have in the cluster.
+
+These values stay in use until the environment defines its own secrets.
+"""
 
 from __future__ import annotations
 

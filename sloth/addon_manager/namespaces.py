@@ -38,9 +38,10 @@ def create_namespace(name: str, client: Client) -> None:
 
 @dataclass(frozen=True)
 class SharedNamespace:
-    """A Namespace among an addon's objects that sloth has applied for somebody else.
+    """A Namespace among an addon's objects that sloth has already applied for another addon or a tenant.
 
-    Applying it again would remove their labels, as all of sloth is one field manager. So it only gets what it lacks.
+    All of sloth uses one field manager, so applying the Namespace again would remove the other owner's labels. Therefore sloth
+    only adds the missing fields.
     """
 
     wanted: Object

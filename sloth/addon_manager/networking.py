@@ -106,9 +106,9 @@ def build_new_cilium_defaults(cluster: Cluster) -> dict[str, Any]:
 
 
 def has_older_cilium(client: Client) -> bool:
-    """Tell whether Cilium was installed without `build_new_cilium_defaults`.
+    """Return whether Cilium was installed without the settings from `build_new_cilium_defaults`.
 
-    The mark is in the cluster, so backups have it too.
+    An annotation on Cilium's DaemonSet marks these settings, so backups contain the annotation too.
     """
     agents = client.list("daemonsets", "kube-system", labels="k8s-app=cilium")
     return any(_DEFAULTS_ANNOTATION not in (agent["metadata"].get("annotations") or {}) for agent in agents)

@@ -1,6 +1,7 @@
 """Applies the spec's patches to the objects of an addon, as `kubectl patch` does.
 
-Built-in kinds take strategic merge patches. kubectl refuses those for custom kinds: see `custom_patch`.
+Built-in kinds take strategic merge patches. kubectl rejects strategic merge patches for custom kinds, which `apply_custom_patch`
+handles instead.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The PROXY protocol, with which a cloud's load balancer tells the ingress controller a client's address."""
+"""Configures the PROXY protocol, with which a cloud's load balancer passes client addresses to the ingress controller."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ def find_proxy_protocol_cloud(spec: ClusterSpec) -> Cloud | None:
 
 
 def build_proxy_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, Any]:
-    """Return `${cluster.proxy.NAME}`: the Service's annotation with its value, and the network whose headers count."""
+    """Return the values of `${cluster.proxy.NAME}`: the Service's annotation, its value, and the trusted network.
+
+    PROXY headers are accepted from the trusted network.
+    """
     if not addon_spec.values.get("loadBalancer") or not (cloud := find_proxy_protocol_cloud(cluster.spec)):
         return {}
     facts = {"proxy.annotation": cloud.kubernetes["proxyAnnotation"]}

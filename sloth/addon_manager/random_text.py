@@ -1,4 +1,7 @@
-"""Finds the random parts of a text by comparing two renderings, and the values that an earlier text has in their positions."""
+"""Finds the random parts of a text by comparing two renderings of a chart.
+
+Also finds the values that an earlier version of the text has at the same positions.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _UNIQUE_LENGTH = 8  # of a value that does not occur inside another word by chan
 
 @dataclass(frozen=True)
 class RandomPart:
-    """A random part of a text. `twin` is what the other rendering has there."""
+    """A random part of a text. `twin` is the value at the same position in the other rendering."""
 
     before: str
     value: str
@@ -35,7 +38,10 @@ class RandomPart:
 
     @property
     def is_whole(self) -> bool:
-        """Whether the value fills its text. Two random values may begin or end with the same punctuation."""
+        """Return whether the random value makes up the whole text.
+
+        A little surrounding text is ignored, because two random values may begin or end with the same punctuation.
+        """
         return bool(re.fullmatch(r".?|[\W_]{2,3}", (self.before + self.after).strip(f"{_FRAME}=")))
 
     @property

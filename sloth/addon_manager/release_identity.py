@@ -39,9 +39,9 @@ class ReleaseIdentity:
         return self.is_annotated_on(live) and (live["metadata"].get("labels") or {}).get(LABEL, self.addon) == self.addon
 
     def mark(self, item: Object) -> Object:
-        """Add the label and annotations without which Helm refuses to touch an object (pkg/action/validate.go).
+        """Add the label and annotations that mark an object as part of this Helm release.
 
-        Some charts look them up.
+        Helm refuses to change an object without these marks (pkg/action/validate.go), and some charts look up the marks.
         """
         meta = item["metadata"]
         annotations = {**(meta.get("annotations") or {}), **self._annotations}

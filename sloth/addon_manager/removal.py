@@ -41,7 +41,7 @@ _FINALIZED = 60.0  # seconds for one of the addon's own
 
 @dataclass(frozen=True, kw_only=True)
 class Removal:
-    """What removing an addon does."""
+    """The planned changes and data losses of removing an addon."""
 
     proposal: Proposal
     losses: Sequence[AddonLoss]
@@ -86,7 +86,11 @@ def _list_generated_keys(name: str, stored: Sequence[Release], live: Sequence[Ob
 
 
 def _list_delete_hooks(stored: Sequence[Release]) -> dict[str, list[Object]]:
-    """Return the hooks by event. The pre-delete hooks of an interrupted removal have run, and what they need may be gone."""
+    """Return the chart's delete hooks by event.
+
+    After an interrupted removal, the pre-delete hooks are omitted: they have already run, and the objects that they need may be
+    gone.
+    """
     if not stored:
         return {}
     events = ("post-delete",) if stored[-1].status == _UNINSTALLING else ("pre-delete", "post-delete")
@@ -148,9 +152,10 @@ def remove_release(
 
 
 def remove(name: str, kinds: Collection[str], client: Client, say: Say, *, consent: Consent | None = None) -> bool:
-    """Delete the addon's objects and its history; of its custom kinds only `kinds` (`certificates.cert-manager.io`).
+    """Delete the addon's objects and history.
 
-    Raises UsageError for a kind that it does not have, KubernetesError, ApiError.
+    Of the addon's custom kinds, only those in `kinds` (such as `certificates.cert-manager.io`) are deleted. Raises UsageError for
+    a kind that the addon does not have. Raises KubernetesError, ApiError.
     """
     removal = _plan_removal(name, kinds, (), client)
     (consent or Consent()).announce(name, removal.losses, say)

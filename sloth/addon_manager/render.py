@@ -208,7 +208,7 @@ def parse_image_repository(ref: str) -> str:
 def with_config_digests(objects: Sequence[dict[str, Any]], key: str) -> list[dict[str, Any]]:
     """Annotate pod templates with a digest of the ConfigMaps and Secrets that they use, so that a change restarts the pods.
 
-    It is keyed, because it can be read by people who may not read the Secrets.
+    The digest is keyed, because users who may not read the Secrets can read the annotation.
     """
     texts = {
         (each["kind"], each["metadata"]["name"]): json.dumps(each, sort_keys=True)

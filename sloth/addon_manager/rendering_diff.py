@@ -58,9 +58,9 @@ def blank_fields(root: Any, paths: Iterable[Path]) -> Any:
 
 
 def build_unordered_outline(objects: Sequence[Object], *, checksums: bool = False) -> Object:
-    """Return the objects by kind and title, without the order of objects, list items and words.
+    """Group the objects by kind and title, in a form that ignores the order of objects, list items and words.
 
-    Helm's `keys` and `values` give another order in each rendering, and so other `checksums` in annotations.
+    Helm's `keys` and `values` return a different order in each rendering, which also changes the `checksums` in annotations.
     """
     found: Object = {}
     for item in objects:

@@ -1,6 +1,7 @@
-"""Lists the revisions of an addon, and chooses the one for a rollback.
+"""Lists the revisions of an addon, and chooses the revision to roll back to.
 
-A chart's revisions are those of its release, with Helm's numbers. Those of other addons are the applies in their history.
+A chart's revisions are the revisions of its Helm release, with Helm's numbers. For other addons, each apply in the addon's
+history is a revision.
 """
 
 from __future__ import annotations

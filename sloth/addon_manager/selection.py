@@ -156,10 +156,11 @@ class SelectedAddon:
         chart: Chart | None = None,
         reveal: Reveal = _reveal_secret,
     ) -> list[dict[str, Any]]:
-        """Render the addon's Kubernetes objects. `delivery` has the images as they are on the nodes, and upstream's files.
+        """Render the addon's Kubernetes objects. Raises ConfigError, CredentialsError.
 
-        `secrets`: `reveal` references to secrets, else they are `***`. `key`: for digests of them. `chart` renders upstream's
-        chart; without it, its objects are left out. Raises ConfigError, CredentialsError.
+        `delivery` provides the upstream files and the image references that the nodes use. If `secrets` is true, `reveal`
+        resolves secret references; otherwise secrets appear as `***`. `key` is the key for digests of secrets. `chart` renders
+        the upstream chart; without `chart`, the chart's objects are omitted.
         """
         from sloth.addon_manager.patches import apply_addon_patches  # loads sloth.kube, which `sloth validate` does without
 
@@ -313,11 +314,13 @@ def list_untainted_images(addons: Sequence[SelectedAddon]) -> frozenset[str]:
 
 
 def chosen(spec: ClusterSpec, version: str, *, strict: bool = True) -> list[SelectedAddon]:
-    """The addons to install for a Kubernetes version (`v1.36.3` or `1.36`), in order.
+    """Return the addons to install for a Kubernetes version (`v1.36.3` or `1.36`), in installation order.
 
-    Each has the version that the spec says (`with_defaults` puts the installed one there), else the newest. Left out are those
-    that the distribution includes. Raises ConfigError for one that is known to fail on this version; without `strict`, which
-    is for work that installs nothing, it is left out.
+    Each addon gets the version in the spec (`with_defaults` fills in the installed version), or else the newest version. Addons
+    that the distribution includes are omitted.
+
+    Raises ConfigError for an addon that is known to fail on this Kubernetes version. Callers that install nothing can turn off
+    `strict` to omit such an addon instead.
     """
     found = []
     known = cache(partial(build_cluster_facts, spec))

@@ -1,4 +1,7 @@
-"""Defines what addons need from a chart, a directory, a repository or an artifact. `sloth.manifests` implements this."""
+"""Defines the interfaces through which addons read a chart, a directory, a repository or an artifact.
+
+`sloth.manifests` implements these interfaces.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ class Rendering:
 
 @dataclass(frozen=True, kw_only=True)
 class Sample:
-    """The rendering for a new revision, and a second one that shows what is random in it."""
+    """The rendering for a new revision, and a second rendering that reveals which fields are random."""
 
     inputs: str  # keyed digest of chart, values, secrets and patches
     revision: int

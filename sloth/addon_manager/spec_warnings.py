@@ -1,4 +1,4 @@
-"""Warnings about a valid spec's addons and bundled components: what is untested, has no effect, competes or is deleted."""
+"""Warns about addons and bundled components in a valid spec that are untested, ineffective, competing or to be deleted."""
 
 from __future__ import annotations
 
@@ -238,7 +238,10 @@ def _warn_unenforced_isolation(spec: ClusterSpec) -> str:
 
 
 def list_component_removal_warnings(before: ClusterSpec, spec: ClusterSpec, version: str) -> Iterator[str]:
-    """Warn about the components that a running cluster loses. Raises ConfigError if the spec does not itself disable one."""
+    """Warn about the bundled components that the new spec removes from a running cluster.
+
+    Raises ConfigError if a component would be removed although the spec does not explicitly disable the component.
+    """
     staying = list_running_components(spec, version)
     for component in list_running_components(before, version):
         if component in staying:

@@ -1,7 +1,7 @@
-"""Restores a workload's update strategy after someone has changed it by hand.
+"""Restores a workload's update strategy after someone has changed the strategy by hand.
 
-Manifests often have `rollingUpdate` and leave `type` to its default. Applying them then leaves a `type` that someone else has
-set, and the API server refuses `rollingUpdate` beside `Recreate` or `OnDelete`.
+Manifests often set `rollingUpdate` and omit `type`. Applying such a manifest keeps a `type` that someone else has set, and the
+API server rejects `rollingUpdate` together with `Recreate` or `OnDelete`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ def is_strategy_rejected(problems: Sequence[SlothError]) -> bool:
 
 
 def with_strategy_type(item: dict[str, Any]) -> dict[str, Any]:
-    """The object with the type that its `rollingUpdate` implies."""
+    """Return the workload with the strategy type `RollingUpdate` if the strategy sets `rollingUpdate` but no type."""
     field = _FIELDS.get(item["kind"]) if item["apiVersion"] == "apps/v1" else None
     strategy = item.get("spec", {}).get(field) if field else None
     if not strategy or not strategy.get("rollingUpdate"):

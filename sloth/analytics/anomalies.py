@@ -1,6 +1,6 @@
-"""Finds the periods in the last day during which a series was far above its peak of the preceding week.
+"""Finds the periods in the last day during which a metric was far above its peak of the preceding week.
 
-On public series this plain threshold beats a model of each hour: see docs/benchmarks.md.
+On public data sets, this simple threshold works better than a separate model for each hour. See docs/benchmarks.md.
 """
 
 from __future__ import annotations

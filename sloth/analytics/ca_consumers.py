@@ -21,7 +21,8 @@ def name_workload(item: Object) -> str:
 def list_workloads_without_ca(workloads: Iterable[Object], pods: Iterable[Object], token_secrets: Iterable[Object]) -> set[str]:
     """Return the names of the workloads whose pods cannot read the cluster's CA.
 
-    The pods decide, because admission adds the token's volume only to them. A workload without pods is not spared.
+    The pods are inspected instead of the pod templates, because admission adds the token's volume only to pods. A workload
+    without pods is never returned.
     """
     sources: dict[str, list[str]] = defaultdict(lambda: [*_SOURCES])
     for secret in token_secrets:

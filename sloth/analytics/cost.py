@@ -91,7 +91,8 @@ def _get_group_name(by: Grouping, node: Node, pod: Pod | None) -> str:
 def _divide_node_price(node: Node, pods: Sequence[Pod]) -> Iterator[tuple[Pod | None, _Share]]:
     """Divide a node's price among its pods and idle capacity.
 
-    The node is as busy as its scarcer resource, and the busy part is divided by each pod's larger share of CPU or memory.
+    The busy fraction of the node is the requested fraction of CPU or of memory, whichever is larger. The pods share the busy
+    fraction in proportion to each pod's larger share of CPU or memory.
     """
 
     def rate(requests: dict[str, int]) -> float:

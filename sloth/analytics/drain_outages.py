@@ -246,7 +246,7 @@ def _clone_node(node: Node, name: str) -> Node:
 
 
 def as_ready_node(node: Node) -> Node:
-    """Return the node as it is when it works and is not cordoned."""
+    """Return a copy of the node that is ready and not cordoned."""
     taints = [taint for taint in node.taints if not taint["key"].startswith(CONDITION_TAINT_PREFIX)]
     return replace(node, taints=taints, ready=True, cordoned=False)
 

@@ -39,7 +39,8 @@ class DrainPlanner:
     def plan(self, names: Collection[str], forced: Collection[str] = ()) -> DrainPlan:
         """Plan the drain of the nodes in `names`.
 
-        Pods that fit on no other node are kept, unless their budget can be met without them and is not in `forced`.
+        A pod that fits on no other node is not evicted, unless the pod's disruption budget can be met without the pod and is not
+        in `forced`.
         """
         pods = [pod for name in names for pod in self.snapshot.by_node[name] if not pod.belongs_to_node]
         binding = [budget for budget in self.snapshot.budgets if format_object_key(budget) not in forced]

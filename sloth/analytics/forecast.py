@@ -1,7 +1,8 @@
-"""Forecasts when a series reaches its limit. The result is a range of days, or the reason why no forecast is possible.
+"""Forecasts when a metric reaches its limit. The result is a range of days, or the reason why no forecast is possible.
 
-The daily peaks are taken as a line plus a rhythm plus a few steps. The slope is Theil and Sen's: the median slope between two
-days, here of days that have the same place in the rhythm. docs/reference/analytics.md has the method.
+The daily peaks are modelled as a linear trend plus a periodic pattern plus a few level shifts. The slope is the Theil-Sen
+estimate: the median slope over all pairs of days that have the same position in the period. docs/reference/analytics.md describes
+the method.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ class Forecast:
 class _Trend:
     """A trend of daily peaks: a day's peak is `level`, plus the day's entry in `rhythm`, plus `slope` for each day from now.
 
-    Variances: `noise` of one day around that, `drift` that the level itself gains in a day.
+    `noise` is the variance of a day's peak around the trend. `drift` is the variance that the level gains per day.
     """
 
     days: Days
@@ -147,9 +148,8 @@ def _find_period(peaks: Days, limit: float) -> int:
 def _remove_level_shifts(peaks: Days, period: int, limit: float) -> tuple[Days, float]:
     """Return the peaks as if all sudden level shifts had happened before the first day, and a correction for recent shifts.
 
-    The correction is the change of the level if a recent shift is reverted.
-
-    Steps that recur are the way in which it grows or is cleaned up, so they stay.
+    The correction is the change of the level if a recent shift is reverted. Recurring shifts are kept, because they are part of
+    the resource's normal growth or cleanup.
     """
     surprises, before = _find_unexpected_changes(peaks, period), dict((b, a) for a, b in pairwise(peaks))
     least = max(

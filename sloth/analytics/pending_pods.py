@@ -15,9 +15,10 @@ MAX_POLLS, POLL_INTERVAL = 6, 0.5  # controllers and the scheduler need a moment
 
 
 def find_pending_pods(unscheduled: Iterable[Object], outages: Outages) -> tuple[Pending, bool]:
-    """Return the pods in `unscheduled` that belong to evicted workloads, and whether that result is final.
+    """Return the pods in `unscheduled` that belong to evicted workloads, and whether this result is final.
 
-    It is not while the scheduler has yet to judge a pod, or one that was predicted to find no node has yet to appear.
+    The result is not final while the scheduler has not yet evaluated a pod, or while a pod that was predicted to be unschedulable
+    does not exist yet.
     """
     missing = {(each.namespace, each.name) for each in outages.lasting if each.kind != "Pod"}
     reasons = {}

@@ -152,9 +152,8 @@ def _find_oom_kill_limit(name: str, pods: Sequence[Pod]) -> int | None:
 def recommend_autoscaler(spec: Map, replicas: int, days: Sequence[ContainerDay]) -> Autoscaler | None:
     """Recommend an autoscaler for several replicas whose daily peak load comes near their requests, or return None.
 
-    A workload with one replica may be unable to share its load.
-
-    `spec` is a real pod's if there is one: an injected sidecar without a request keeps an autoscaler from working.
+    A workload with one replica may be unable to share its load. Pass the `spec` of a real pod if possible, because an injected
+    sidecar without a request keeps an autoscaler from working.
     """
     requests = [
         read_amounts(part(part(each, "resources"), "requests")).get("cpu", 0) for each in list_long_running_containers(spec)

@@ -1,4 +1,7 @@
-"""The typed description of an application, which commands use instead of the untyped values of its entry."""
+"""Defines `Application`, the typed form of an application's entry in `spec.addons`.
+
+Commands use this type instead of the entry's untyped values.
+"""
 
 from __future__ import annotations
 

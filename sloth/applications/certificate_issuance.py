@@ -1,4 +1,4 @@
-"""Reads from cert-manager's objects why a site lacks its certificate, and ends the pause after a failed attempt."""
+"""Reads from cert-manager's objects why a site has no certificate, and retries a failed issuance without the backoff."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ def _find_certificate(ingress: Mapping[str, Any], client: Client) -> Object:
 
 
 def _get_condition(item: Object, kind: str) -> Object:
-    """Return the condition, unless it describes an earlier spec."""
+    """Return the object's status condition of type `kind`, or an empty mapping if the condition is missing or outdated."""
     generation = item.get("metadata", {}).get("generation")
     conditions = (item.get("status") or {}).get("conditions") or ()
     return next(

@@ -157,7 +157,10 @@ def _is_confined_permission(group: str, resource: str, rule: Object) -> bool:
 
 
 def list_escalation_risks(namespace: str, client: Client, *, only_elsewhere: bool = False) -> list[str]:
-    """Describe the bindings that give a ServiceAccount of this namespace any permissions, because any pod there can use it."""
+    """Describe the role bindings that give any permissions to a ServiceAccount of this namespace.
+
+    Such a binding is a risk, because any pod in the namespace can use the ServiceAccount.
+    """
     found = []
     for kind, items in (
         ("ClusterRoleBinding", client.list("clusterrolebindings")),

@@ -1,4 +1,7 @@
-"""Moves a database between its single server and CloudNativePG. addons/postgres/scripts/replicated.sh moves the data."""
+"""Migrates a database between a single server and replicas that CloudNativePG manages.
+
+addons/postgres/scripts/replicated.sh moves the data.
+"""
 
 from __future__ import annotations
 
@@ -62,12 +65,12 @@ class Replicas:
     seconds: float
 
     def deploy(self, server: Object, apply: Callable[[], object], await_server: Callable[[], None]) -> None:
-        """Deploy the database, and move its data if it gains or loses replicas.
+        """Deploy the database, and move its data if the database gains or loses replicas.
 
         `apply` writes the StatefulSet `server` and the database's other objects.
 
-        The role in the Secret changes first on the way to replicas, and last on the way back. It thus shows whether a
-        Cluster may exist, and an ordinary database costs one request.
+        The role in the Secret changes first when replicas are added, and last when replicas are removed. The role thus shows
+        whether a CloudNativePG Cluster may exist, so a database without replicas needs only one request.
         """
         secret = self._look_up("secrets")
         was_replicated = secret is not None and _read_key(secret, "user") == REPLICATED_OWNER

@@ -1,4 +1,4 @@
-"""Reads the past deploys of an application from its journal, which members of the namespace can edit."""
+"""Reads an application's past deploys from the ConfigMap `NAME-deploys`, which members of the namespace can edit."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Manages the ConfigMap `NAME-deploys`, which holds an application's lock, deploy history and last failure.
+"""Manages the deploy journal: the ConfigMap `NAME-deploys` with an application's lock, deploy history and last failure.
 
-The journal belongs to no revision, so a rollback does not take it back. A ConfigMap serves as the lock because every role that
-can deploy may write ConfigMaps, but not always Leases.
+The journal belongs to no revision, so a rollback does not revert the journal. A ConfigMap serves as the lock because every role
+that can deploy may write ConfigMaps, but not always Leases.
 """
 
 from __future__ import annotations

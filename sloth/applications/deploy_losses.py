@@ -91,7 +91,8 @@ def list_deploy_losses(
 def list_object_losses(app: Application, proposal: Proposal, client: Client) -> list[AddonLoss]:
     """Return the result of `list_losses` without the harmless losses.
 
-    These are the marker's fields, and a second writer of a volume if the volume is `shared` or the Deployment was only stopped.
+    Lost fields of the ConfigMap `NAME-deployed` are harmless. A second writer of a volume is harmless if the volume is `shared`
+    or the Deployment was only stopped.
     """
     accepted = set()
     for change in proposal.changes:

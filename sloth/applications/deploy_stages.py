@@ -30,7 +30,7 @@ def apply_known_objects(app: Application, client: Client, objects: Sequence[Obje
 
 
 class Stages:
-    """Applies parts of one version. Nothing is deleted, and no revision is stored."""
+    """Applies the objects of one application version stage by stage. Deletes no object and stores no revision."""
 
     def __init__(self, app: Application, client: Client, propose: Callable[[], Proposal]) -> None:
         self._app, self._client, self._propose = app, client, propose

@@ -69,8 +69,9 @@ class ImageChangeResult:
 def load_configuration(app: Application, client: Client, marker: dict[str, str]) -> Configuration:
     """Return the configuration that a deploy starts from. Raises KubernetesError, ApiError.
 
-    Members of the namespace can edit the marker. A caller who can read the history in kube-system has more permissions than
-    they have, and therefore uses the copy there. For other callers, the marker may describe only this application's workloads.
+    Members of the namespace can edit `marker`, the data of the ConfigMap `NAME-deployed`. A caller who can read the history in
+    kube-system has more permissions than these members, and therefore uses the marker in the history. For other callers, the
+    marker may describe only this application's workloads.
     """
     try:
         history = [each for each in client.manifests.history(get_apply_set_name(app.name), SET_NAMESPACE) if each.note.done]
@@ -117,9 +118,10 @@ class ImageChange:
         self._running = read_deployed_image(self.switch.deployed) or (self.app.image, Build())
 
     def deploy(self, image: str, make_version: MakeVersion | None = None, *, can_apply: bool = False) -> ImageChangeResult:
-        """Pull the newest build of the image, or of the present tag, and switch to that build after its migration.
+        """Pull the newest build of the image, or of the current tag, and switch to that build after its migration.
 
-        Only the whole entry can keep a further VOLUME. If the caller `can_apply` the entry, this sets `needs_entry` instead.
+        Persisting an additional VOLUME requires applying the application's whole spec entry. If the image declares such a VOLUME
+        and the caller `can_apply` the entry, set `needs_entry` instead of deploying.
         """
         image = image or self._running[0]
         objects = self.configuration.render(image, Build())

@@ -1,4 +1,4 @@
-"""Finds the directories that an image declares as a VOLUME, and chooses those that the application's PVC keeps."""
+"""Finds the directories that an image declares as a VOLUME, and chooses which directories the application's PVC stores."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def refuse_unpersisted_volumes(name: str, folders: Sequence[str], reason: str, r
 
 
 def suggest_volume(values: Mapping[str, Any], folders: Sequence[str], setting: str) -> str:
-    """Return the line of the entry that keeps these directories, in addition to those that it lists already."""
+    """Return a `volume` line for the spec that persists `folders` and the directories that the application already lists."""
     return f"`volume: {{path: [{', '.join([*list_volume_directories(values), *folders])}], {setting}}}`"
 
 

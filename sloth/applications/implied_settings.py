@@ -1,4 +1,4 @@
-"""Completes the applications of a spec: the addons that serve them, and their deployed images."""
+"""Completes a spec with the addons that its applications require, and with the applications' deployed images."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Adds the callers found in the spec to an entry's NetworkPolicies, and begins the isolation without restarting pods."""
+"""Completes an application's NetworkPolicies with the callers found in the spec.
+
+Also turns on the network isolation without restarting pods.
+"""
 
 from __future__ import annotations
 
@@ -116,7 +119,10 @@ class Isolation:
         return with_raw if is_same_image and old.get("template") == new.get("template") else objects
 
     def with_policies(self, objects: Sequence[Object]) -> list[Object]:
-        """Return the objects with the completed policies. Call it after computing digests: a new caller is no new version."""
+        """Return the objects with the completed NetworkPolicies.
+
+        Call this method after computing the digests, so that a new caller does not count as a new version.
+        """
         wanted = (item for item in objects if not (self.is_postponed and is_isolation_policy(item)))
         return [self.policies[name_of(item)] if is_isolation_policy(item) else item for item in wanted]
 

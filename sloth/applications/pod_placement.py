@@ -43,9 +43,10 @@ def can_add_second_pod(entry: AddonSpec, live_web: Object | None, marker: Mappin
 
 
 def with_placement(app: Application, objects: Sequence[Object]) -> list[Object]:
-    """Let pods without a volume leave a dead node soon, and create the volume on the database's node. Patches take precedence.
+    """Let pods without a volume leave a dead node soon, and create the volume on the database's node.
 
-    The eviction of a pod with a volume gains nothing, and a job would lose its only attempt.
+    The spec's patches take precedence. Evicting a pod with a volume would not help, and an evicted Job would lose its only
+    attempt.
     """
     placed = copy.deepcopy(list(objects))
     for item in placed:
@@ -59,9 +60,10 @@ def with_placement(app: Application, objects: Sequence[Object]) -> list[Object]:
 
 
 def with_database_placement(app: Application, objects: Sequence[Object], live_server: Object | None) -> list[Object]:
-    """Create a new database on the node of the application's volume. A server that runs is not restarted for that.
+    """Place a new database on the node of the application's volume. A running server is not restarted for this placement.
 
-    The scheduler also draws the site's pods to a server with that preference, so a site without a volume would not spread.
+    The affinity is added only if the application has a volume. The affinity also draws the site's pods to the server, so a site
+    without a volume would not spread across nodes.
     """
     placed = copy.deepcopy(list(objects))
     has_volume = any((item["kind"], name_of(item)) == ("PersistentVolumeClaim", f"{app.name}-data") for item in objects)

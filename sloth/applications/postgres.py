@@ -1,4 +1,4 @@
-"""The objects of a PostgreSQL database, its password and its extensions.
+"""Renders the Kubernetes objects of a PostgreSQL database, and creates the database's password and extensions.
 
 See addons/postgres/README.md.
 """
@@ -82,7 +82,7 @@ def is_primary(pod: Object) -> bool:
 
 
 def is_replicated(item: Object) -> bool:
-    """Return whether the StatefulSet, pod or PVC of a database belongs to one with `replicas`."""
+    """Return whether a StatefulSet, pod or PVC belongs to a database that has `replicas`."""
     return bool(_read_label(item, COPY_OF))
 
 
@@ -216,7 +216,7 @@ def avoid_server_restart(objects: Sequence[Object], live: Object | None) -> list
 
 
 def lacks_password(name: str, namespace: str, client: Client) -> bool:
-    """Return whether the database has no Secret yet. Raises KubernetesError if another Secret has its name."""
+    """Return whether the database has no Secret yet. Raises KubernetesError if an unrelated Secret has the database's name."""
     (secret,) = client.look_up([(client.resource("secrets"), namespace, name)])
     if secret and _read_label(secret, DATABASE) != name:
         raise KubernetesError(

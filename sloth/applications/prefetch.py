@@ -1,4 +1,7 @@
-"""Prefetches in parallel the objects that a deploy's checks would otherwise read one by one. The reads decide nothing."""
+"""Prefetches in parallel the objects that a deploy's checks would otherwise read one by one.
+
+Prefetching only saves time, and does not affect the result of the checks.
+"""
 
 from __future__ import annotations
 

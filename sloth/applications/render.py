@@ -50,11 +50,11 @@ def render_entry(
     *,
     env_file: Secrets = EMPTY,
 ) -> list[Object]:
-    """Return all Kubernetes objects of the entry. The only Job among them is the migration. Raises ConfigError.
+    """Return all Kubernetes objects of an application or database. The only Job is the migration. Raises ConfigError.
 
-    `files` has the contents by their paths in the container. `layout` is that of its existing PVC.
-    `declared` lists the VOLUMEs of the image that the PVC keeps.
-    `env_file` has further secret variables that texts may refer to, and is None if this computer lacks the `envFile`.
+    `files` maps paths in the container to their contents. `layout` is the directory layout of the existing PVC. `declared` lists
+    the image's VOLUMEs that the PVC stores. `env_file` holds further secret variables that values may refer to, and is None if
+    this computer lacks the `envFile`.
     """
     known = None if env_file is None else {**env_file, **secrets}
     objects = _AppRenderer(entry, layout or {}, known, declared).render(secrets, files or {}) if entry.use == APP else []

@@ -32,9 +32,10 @@ def select_servers(database: Object, pods: Iterable[Object]) -> dict[str, Object
 
 
 def find_non_streaming_replicas(client: Client, database: Object, pods: Iterable[Object]) -> dict[str, bool]:
-    """Map each replica that does not stream to whether it provably cannot catch up. Empty without a Ready primary.
+    """Find the replicas that receive no WAL, and map each name to whether the replica is certain never to catch up.
 
-    `database` is the operator's Cluster. Raises ConnectError, KubernetesError.
+    The result is empty if the primary is not Ready. `database` is the CloudNativePG Cluster. Raises ConnectError,
+    KubernetesError.
     """
     meta, status = database["metadata"], database.get("status") or {}
     servers = select_servers(database, pods)

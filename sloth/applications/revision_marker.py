@@ -118,9 +118,10 @@ def read_deployed_image(data: Mapping[str, str]) -> tuple[str, Build] | None:
 
 
 def convert_legacy_marker(data: Mapping[str, str], live_web: Object | None, digests: Mapping[str, str]) -> dict[str, str]:
-    """Complete a marker of sloth 0.3, which has only the digest of the objects, so that its pods and database stay as they are.
+    """Complete a marker written by sloth 0.3, so that the application's pods and database stay unchanged.
 
-    `digests` are those of the wanted objects without a build, which that release did not record.
+    Such a marker has only the digest of the objects. `digests` are the digests of the desired objects without an image build,
+    because sloth 0.3 did not record the build.
     """
     if not data or "image" in data or live_web is None:
         return dict(data)
@@ -135,7 +136,10 @@ def read_build(data: Mapping[str, str], image: str) -> Build | None:
 
 
 def with_deployed_build(name: str, objects: Sequence[Object], deployed: tuple[str, Build] | None) -> list[Object]:
-    """Return the objects of a stored revision with another build. A revision of an earlier release keeps its own build."""
+    """Return the objects of a stored revision with the image build `deployed`.
+
+    A revision stored by an earlier release of sloth keeps its own build.
+    """
     data = find_marker_data(name, objects)
     configuration = read_configuration(data)
     if not (configuration and deployed) or deployed == read_deployed_image(data):

@@ -149,7 +149,10 @@ class Revisions:
         return self.make_version(objects, title, consent, say, stores=False)
 
     def choose_rollback_target(self, number: int) -> Target:
-        """Return the revision with this number. For 0, return the last good deploy that differs from what runs."""
+        """Return the revision with this number.
+
+        For 0, return the last successful deploy that differs from the running version.
+        """
         if number:
             for revision in self.complete:
                 if revision.number == number:

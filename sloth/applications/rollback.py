@@ -49,9 +49,9 @@ def with_present_policies(objects: Sequence[Object], present: Sequence[Object]) 
 
 
 def with_present_database(objects: Sequence[Object], present: Sequence[Object]) -> list[Object]:
-    """Return an earlier revision with the present revision's database, if the database has gained or lost its replicas.
+    """Return an earlier revision with the current revision's database, if the database has gained or lost its replicas.
 
-    The move would stop the database, and the present NetworkPolicy would not select the servers.
+    Moving the data back would stop the database, and the current NetworkPolicy would not select the servers.
     """
     then, now = find_database_server(objects), find_database_server(present)
     if not (then and now) or get_object_identity(then) != get_object_identity(now) or is_replicated(then) == is_replicated(now):

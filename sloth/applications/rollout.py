@@ -45,9 +45,9 @@ class Problem:
 def await_rollouts(
     client: Client, namespace: str, labels: str, names: Sequence[str], *, seconds: float, say: Say, judges_status: bool = False
 ) -> list[Problem]:
-    """Wait until these workloads have only new, ready pods, or return why not. Raises ApiError.
+    """Wait until these workloads have only new, ready pods, or return the problems that prevent this. Raises ApiError.
 
-    A crash ends the wait at once. With `judges_status`, so does a health check that keeps responding with an error.
+    A crash ends the wait at once. With `judges_status`, a health check that keeps responding with an error also ends the wait.
     """
     waiting = list(names)
     start = unstuck = unfailing = time.monotonic() - count_outage_seconds()

@@ -123,7 +123,7 @@ def _digest_value(key: str, secret: str, name: str, encoded: str) -> str:
 
 
 def _read_managed_values(entry: AddonSpec, part: str, client: Client) -> dict[str, bytes]:
-    """Return the values in one of the application's Secrets, without those that others have added."""
+    """Return the values in one of the application's Secrets, without the keys that other field managers have added."""
     (secret,) = client.look_up([(client.resource("secrets"), entry.namespace, f"{entry.name}-{part}")])
     if not secret or (secret["metadata"].get("labels") or {}).get(LABEL) != entry.name:
         return {}

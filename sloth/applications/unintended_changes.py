@@ -1,6 +1,7 @@
-"""Finds the variables and arguments of a running application whose values would change although nobody has edited them.
+"""Finds the variables and arguments of a running application whose values would change without an edit of the spec.
 
-Such a value may be a key that has encrypted data. sloth 0.5.0 resolved no `$`, and dropped backslashes in single quotes.
+Values can change because sloth 0.5.0 did not resolve `$` and dropped backslashes in single quotes. Such a change is dangerous if
+the value is a key with which data was encrypted.
 """
 
 from __future__ import annotations

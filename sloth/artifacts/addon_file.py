@@ -1,7 +1,8 @@
 """Downloads the manifests and charts of addons from the URLs where their projects publish them.
 
-They are stored as JSON, because every run reads them and a megabyte of YAML takes a third of a second: manifests as a list of
-objects, a chart as a map of its files. `sloth.lock` and mirrors pin these bytes, so their form must not change.
+The files are stored as JSON, because every run reads the files and parsing a megabyte of YAML takes a third of a second.
+Manifests become a list of objects, and a chart becomes a map of its files. `sloth.lock` and mirrors pin the stored bytes, so the
+format must not change.
 """
 
 from __future__ import annotations

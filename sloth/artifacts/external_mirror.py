@@ -51,7 +51,7 @@ class ExternalMirror:
         return [(artifact, self._fetch_artifact(artifact)) for artifact in self._select_artifacts(needs, self.index(), lock)]
 
     def pin(self, needs: Sequence[Need], lock: Lock) -> list[tuple[Artifact, Stored | None]]:
-        """Like `fetch`, but leave programs and images to the nodes, which verify them."""
+        """Work like `fetch`, but do not download programs and images. The nodes download and verify these files."""
         index = self.index()
         entries = {each.file: each for each in (*index, *lock.entries)}  # the lock wins
         return [
@@ -71,7 +71,7 @@ class ExternalMirror:
         return replace(artifact, size=entry.size, digest=digest), None
 
     def _peek_digest(self, image: Artifact) -> str:
-        """Read the digest of an image's manifest from the start of its archive; "" if it is not there."""
+        """Read the digest of an image's manifest from the start of the image archive. Return "" if no digest is found."""
         head = b""
         with closing(self._read_chunks(image.file, image.size, {"Range": f"bytes=0-{_HEAD - 1}"})) as chunks:
             for chunk in chunks:
@@ -81,9 +81,9 @@ class ExternalMirror:
         return read_manifest_digest(BytesIO(head))
 
     def _select_artifacts(self, needs: Sequence[Need], index: Sequence[Entry], lock: Lock) -> list[Artifact]:
-        """Find the needed artifacts in the index, and compare them with the lock file.
+        """Find the needed artifacts in the index, and compare the artifacts with the lock file.
 
-        Optional ones without a pin are taken only from a mirror of releases that has them.
+        An optional artifact without a pin is selected only if the mirror holds upstream releases and has that artifact.
         """
         required = [need for need in needs if not need.optional or lock.pin(self._make_upstream_variant(need))]
         files = {each.file for each in index}

@@ -120,7 +120,7 @@ class Lock:
         return {name: each["version"] for name, each in self.more.get(_ADDONS, {}).items()}
 
     def pin_addons(self, found: Mapping[str, Mapping[str, Any]]) -> None:
-        """Pin exactly these addons: the `version` of each, and the files of its `artifacts`."""
+        """Pin exactly these addons, each with its `version` and the files of its `artifacts`."""
         more = {key: value for key, value in {**self.more, _ADDONS: found}.items() if found or key != _ADDONS}
         if more != self.more:
             self._write(self.entries, self.images, more)
@@ -130,7 +130,7 @@ class Lock:
         return dict(self.more.get(_COMPONENTS, {}).get(version, {}))
 
     def pin_components(self, version: str, components: Components) -> None:
-        """Pin the components of a version, and drop those of versions without artifacts."""
+        """Pin the components of a version, and remove the component pins of versions that have no pinned artifacts."""
         in_use = {pin.version for pin in self.entries}
         pins = {**self.more.get(_COMPONENTS, {}), version: dict(components)}
         pins = {other: pinned for other, pinned in pins.items() if pinned and other in in_use}

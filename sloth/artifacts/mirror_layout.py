@@ -1,4 +1,4 @@
-"""Pure functions that derive an artifact's version, its path in a mirror and its description from a Need."""
+"""Derives an artifact's version, path in a mirror and description from the `Need` that requests the artifact."""
 
 from __future__ import annotations
 

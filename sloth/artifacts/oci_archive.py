@@ -161,9 +161,10 @@ def read_manifest_digest(archive: IO[bytes]) -> str:
 
 
 def is_archive_of_manifest(archive: Path, ref: str, digest: str, scratch: Path) -> bool:
-    """Whether the archive is, byte for byte, what `write_archive` makes of that name and manifest. Writes to `scratch`.
+    """Return whether the archive equals, byte for byte, the output of `write_archive` for `ref` and the manifest.
 
-    Checking its blobs and index is not enough: containerd and RKE2 can be led to read another image from `manifest.json`.
+    Writes temporary files to `scratch`. A check of only the blobs and the index is not enough, because `manifest.json` can make
+    containerd and RKE2 read another image.
     """
     try:
         with tarfile.open(archive, "r:") as tar:
@@ -178,7 +179,10 @@ def is_archive_of_manifest(archive: Path, ref: str, digest: str, scratch: Path) 
 
 
 def _extract_blob(tar: tarfile.TarFile, digest: str, folder: Path) -> Blob:
-    """Copy a blob into the folder, under its SHA-256. Raises KeyError if it is absent, ValueError if it has other content."""
+    """Copy a blob into the directory, with the blob's SHA-256 as the file name.
+
+    Raises KeyError if the blob is missing, and ValueError if the content does not match the digest.
+    """
     sha256 = digest.removeprefix("sha256:")
     entry = tar.getmember(f"blobs/sha256/{sha256}")
     stream = tar.extractfile(entry) if DIGEST.match(digest) and entry.type == tarfile.REGTYPE else None

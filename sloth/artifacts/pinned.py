@@ -1,4 +1,7 @@
-"""Describes pinned artifacts that this computer may lack, so that a colleague's plan compares nodes with the right artifacts."""
+"""Describes the artifacts that the lock file pins, even if this computer does not have the files.
+
+A plan on a colleague's computer can thus compare the nodes with the right artifacts.
+"""
 
 from __future__ import annotations
 

@@ -52,16 +52,18 @@ def ensure_artifacts(
     authorities: str = "",
     node_source: NodeSource = "upload",
 ) -> tuple[Artifact, ...]:
-    """Download or build all `needs` into the mirror in `directory` (default: `mirror` in `cache`), and pin them in the lock.
+    """Download or build all `needs` into the local mirror, and pin the artifacts in the lock file.
 
-    What the lock pins of the needs `beside` (another version of Kubernetes, that some nodes run meanwhile) stays pinned, and so
-    does what it pins for other architectures: people with different machines share one lock.
+    The local mirror is `directory`, by default `mirror` in `cache`. The needs named in `update` get new pins. `beside` are the
+    needs of another Kubernetes version that some nodes still run, and their pins are kept. Pins for other architectures are also
+    kept, because people with different machines share one lock file.
 
-    `mirror` is a URL or folder to take them from; `source_dirs` holds the distribution's Go module folders. With source
-    `auto`: the given mirror, else what is here already, else upstream if any of its servers can be connected, else a build,
-    beside which the jobs `meanwhile` are done. The needs named in `update` get new pins.
-    Programs and images that nodes download from their `node_source` come to this machine only if a pin needs their bytes.
-    `authorities` (PEM) are trusted besides this machine's. Raises ConfigError, MachinesError or StateError.
+    `mirror` is a URL or directory that provides the artifacts. `source_dirs` holds the distribution's Go module directories. The
+    source `auto` tries, in this order: the given mirror, the files already on this machine, upstream if any upstream server is
+    reachable, and a build. The jobs in `meanwhile` run during the build.
+
+    Programs and images that nodes download from `node_source` are downloaded to this machine only if a pin needs their content.
+    The CAs in `authorities` (PEM) are trusted in addition to this machine's CAs. Raises ConfigError, MachinesError or StateError.
     """
     lock = read_lock(lock_path)
     usable = _drop_foreign_build_pins(lock, needs) if source in ("auto", "upstream") and not mirror else lock
@@ -392,7 +394,7 @@ class _Provisioner:
     def _renew_outdated_pins(self, built: Sequence[Artifact]) -> None:
         """Replace the pins that have an older recipe, and report the change. Raises StateError.
 
-        Only for what was built or downloaded here: a mirror may claim any recipe.
+        Use this method only for artifacts that this machine built or downloaded, because a mirror may claim any recipe.
         """
         renewed = [artifact.name for artifact in built if self.lock.outdated(artifact)]
         for artifact in built:

@@ -35,7 +35,7 @@ class Endpoint:
 
     @property
     def name(self) -> str:
-        """The name under which its login is stored."""
+        """The registry name under which the endpoint's login is stored."""
         return normalize_registry_name(self.root)
 
 

@@ -62,8 +62,8 @@ def pull_image_archive(
 ) -> None:
     """Pull the image into the archive `target`, and verify every digest. Raises Refused or MachinesError.
 
-    With the `digest` of its manifest, the tag is only its name. The registry's mirrors are tried first.
-    `progress` counts the bytes of the whole image.
+    If the manifest's `digest` is given, the digest selects the image and the tag only names the image. The registry's mirrors are
+    tried first. `progress` counts the bytes of the whole image.
     """
     _try_mirrors_then_registry(
         ref, http, registries, lambda source: replace(source, progress=progress).write(target, arch, digest)

@@ -25,7 +25,8 @@ _NO_TUNNEL = (HTTPStatus.FORBIDDEN, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_U
 def detect_outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str]:
     """Return `HOST: PROBLEM` for each server if all are unreachable, or an empty list as soon as one server works.
 
-    Raises MachinesError if none works although something answers: a build would hide that, and its result stays pinned.
+    Raises MachinesError if no server works although something responds. A build from source would hide that problem, and the
+    built artifacts would stay pinned.
     """
     by_host = {urlsplit(url).netloc: url for url in urls}
     once = replace(how, timeout=timeout)

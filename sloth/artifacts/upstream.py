@@ -65,7 +65,7 @@ class Upstream:
             return list(pool.map(self._fetch_artifact, needs))
 
     def pin(self, needs: Sequence[Need]) -> list[tuple[Artifact, Stored | None]]:
-        """Like `fetch`, but download only what cannot be pinned by a published digest."""
+        """Work like `fetch`, but download only the artifacts that cannot be pinned by a published digest."""
         with ThreadPoolExecutor(_AT_ONCE, thread_name_prefix="fetch") as pool:
             return list(pool.map(self._pin_one, needs))
 
@@ -86,7 +86,7 @@ class Upstream:
             return self._store.put(member, expect=artifact.sha256, what=f"{artifact.member} in {artifact.url}")
 
     def _download_archive(self, url: str) -> Stored:
-        """Download an archive once for all its members, which have pins of their own."""
+        """Download an archive only once for all the files that are extracted from the archive. Each file has its own pin."""
         with self._store.alone(_lock_name(url)):
             if url not in self._archives:
                 self._archives[url] = self._download(url, "")
@@ -99,7 +99,10 @@ class Upstream:
         return (artifact, None) if artifact else self._fetch_artifact(need)
 
     def _pin_image_by_manifest(self, variant: Variant) -> Artifact | None:
-        """Return the image as pinned by its manifest; None if it has a pin without a digest, or if this machine has it."""
+        """Describe the image by the digest of its manifest, so that the image can be pinned without a download.
+
+        Return None if the image has a pin without a digest, or if this machine has the image.
+        """
         if self._lock.pin(variant) or self._store.recall(self._tag_key(variant)):
             return None
         # Registries count manifests against their limits: a run that failed at the last image must not ask for all again.

@@ -156,7 +156,7 @@ class WheelFinder:
         return self._http.chunks(url, headers=self._get_auth_headers(url)) if _is_remote(url) else iter([Path(url).read_bytes()])
 
     def _extract_login(self, url: str) -> str:
-        """Remember the URL's user and password, and return it without them."""
+        """Remember the URL's user and password, and return the URL without these credentials."""
         url, headers = split_url_credentials(url)
         if headers:
             self._logins[urlsplit(url).netloc] = headers

@@ -21,5 +21,5 @@ class Answer:
     plans: tuple[Plan, ...] = ()
 
     def with_evidence(self) -> Answer:
-        """Return the answer with its detailed text if it is a diagnosis, and otherwise unchanged."""
+        """Return a copy with the detailed text if the answer is a diagnosis. Return any other answer unchanged."""
         return replace(self, text=self.data.get("details", self.text)) if self.kind in ("diagnosis", "health") else self

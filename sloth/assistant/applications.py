@@ -1,4 +1,7 @@
-"""Lists the applications, and describes a topic from their health verdicts. This module evaluates nothing itself."""
+"""Lists the applications, and answers questions about applications from their existing health verdicts.
+
+This module evaluates nothing itself.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +84,10 @@ def _is_job_of_cron_job(job: Object, cron_job: Object) -> bool:
 async def describe_applications(
     scope: Scope, listed: Sequence[Verdict], topic: str, parts: Collection[str] = (), *, with_commands: bool = True
 ) -> Answer:
-    """Describe a topic, with the verdict of `sloth status` where the user may read it. `parts` are roles or workloads."""
+    """Describe one topic of the listed applications, with the verdict of `sloth status` if the user may read the verdict.
+
+    `parts` holds names of roles or workloads.
+    """
     reader = Reader(scope)
     judged = {(each.name, each.namespace): each for each in await reader.read_verdicts()}
     # As on the application's page, parts and deploys are read with the user's rights, and may be newer than the verdict.

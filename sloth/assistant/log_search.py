@@ -62,9 +62,9 @@ def parse_seconds_ago(text: str) -> float | None:
 
 
 async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch, hide: Hide | None = None) -> Answer:
-    """Give the last matching lines of `KIND/NAME`: a pod, or the first pods of a workload or Service. Raises SlothError.
+    """Return the last matching log lines of `KIND/NAME`: a pod, or the first pods of a workload or Service.
 
-    `hide` masks a log before it is searched. Else a match would tell, letter by letter, what a mask hides.
+    `hide` masks a log before the search. Otherwise, matches would reveal a masked secret letter by letter. Raises SlothError.
     """
     log_namespace, tail = namespace or scope.namespace or None, min(search.tail, MOST_LINES)
     labels = ""

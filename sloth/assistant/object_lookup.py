@@ -39,7 +39,10 @@ _NEAR, _CLEARLY_NEARER, _MOST_LISTED, _LONGEST = 0.75, 0.08, 8, 600
 
 @dataclass(frozen=True)
 class Target:
-    """A reference to one object, with a `kind` such as `deployments.apps`. `note` says what was guessed; the caller shows it."""
+    """A reference to one object, with a `kind` such as `deployments.apps`.
+
+    `note` describes any guess made in finding the object. The caller shows the note to the user.
+    """
 
     kind: str
     namespace: str
@@ -59,9 +62,10 @@ class _ObjectQuery:
 
 
 async def find_target(scope: Scope, words: str, kinds: Collection[str] = (), *, guess_namespace: bool = True) -> Target:
-    """Find the object that `words` name, among `kinds` or the default kinds. A kind in `words` wins. Raises SlothError.
+    """Find the object that `words` name, among `kinds` or the default kinds. Raises SlothError.
 
-    A namespace in the words binds. `guess_namespace`: one that does not exist may be a typo.
+    A kind in `words` overrides `kinds`. A namespace in `words` restricts the search. With `guess_namespace`, a namespace that
+    does not exist is treated as a possible typo.
     """
     wanted = await _parse_object_query(scope, words[:_LONGEST])
     usual = [find_builtin_resource(each) or await scope.client.resource(each) for each in kinds or DEFAULT_KINDS]

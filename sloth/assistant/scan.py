@@ -1,4 +1,4 @@
-"""Runs `sloth scan` for a scope. The command line, the web page, an intent and a tool all use this module."""
+"""Runs the security scan of `sloth scan` for the command line, the web page and the assistant's intent and tool."""
 
 from __future__ import annotations
 

@@ -165,7 +165,7 @@ def search_catalogue(
 ) -> BackupSearch:
     """Read only the backups that are needed to determine the newest backup, and the `named` backup. Raises StateError.
 
-    If the search `follows` that one, it decides which restores onto other machines were rehearsals.
+    With `follows`, the lineage of the `named` backup decides which restores onto other machines were only rehearsals.
     """
     from sloth.backup.search import BackupSearch
 
@@ -306,7 +306,7 @@ def check_compatible(manifest: Manifest, distribution: str, version: str) -> Non
 
 
 def mark_verified(location: BackupLocation, manifest: Manifest, at: int, seconds: float) -> None:
-    """Record next to the backup that it was verified."""
+    """Store a file next to the backup that records the backup's verification."""
     note = {"name": manifest.name, "at": at, "seconds": round(seconds, 1), **manifest.content}
     location.write(manifest.name + VERIFIED, json.dumps(note).encode() + b"\n")
 
@@ -325,9 +325,10 @@ def delete_backups(location: BackupLocation, *names: str) -> None:
 
 
 def remove_unfinished(place: BackupLocation, cluster: str, *, scheduled: bool = False) -> None:
-    """Delete the volumes of backups that have no manifest. Needs the cluster's lock.
+    """Delete the volume backups that belong to a backup without a manifest. The caller must hold the cluster's lock.
 
-    Nodes do not take that lock, so where they upload, those of the last week stay: one may be under way.
+    Nodes do not take that lock. If nodes upload scheduled backups, the files of the last week are therefore kept, because an
+    upload may be in progress.
     """
     files = place.names()
     listed = list_backups_with_manifest(files, cluster)

@@ -1,6 +1,6 @@
-"""Reads the certificate of a backup key.
+"""Reads the certificate of a backup key, which lists the older keys that this key has replaced.
 
-It names the keys that it has replaced. So that fact goes wherever the key goes: no rollback, import or older sloth can drop it.
+The list is thus always stored with the key, so no rollback, import or older sloth can drop the list.
 """
 
 from __future__ import annotations

@@ -33,7 +33,7 @@ _BLOCK = 2 << 20  # bytes; more than a ConfigMap can have
 
 
 def find_key_files(backup_paths: Iterable[str]) -> dict[str, str]:
-    """Map kinds of keys to their files, among those that a distribution backs up."""
+    """Find the key files among the paths that a distribution backs up, and return the files by kind of key."""
     return {kind: path for path in backup_paths for kind, name in _FILES.items() if PurePosixPath(path).match(name)}
 
 

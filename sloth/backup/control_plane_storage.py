@@ -72,7 +72,7 @@ class ControlPlaneLocation(DirectoryLocation):
         return file.start if file else super().read(name)
 
     def head(self, name: str, count: int) -> bytes:
-        """Read the start of a file. For a file on a node, that is at most what its listing has."""
+        """Read the start of a file. For a file on a node, return at most the bytes that the node's listing contains."""
         file = self._find_on_node(name)
         return file.start[:count] if file else super().head(name, count)
 

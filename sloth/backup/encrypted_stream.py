@@ -1,4 +1,4 @@
-"""Reads an encrypted file of a backup as a stream on this machine, and checks it on the way."""
+"""Decrypts and verifies a backup file as a stream on this machine."""
 
 from __future__ import annotations
 

@@ -54,7 +54,10 @@ def find_required_full_backups(rows: Sequence[Row], staying: Iterable[str]) -> s
 
 
 def sort_for_deletion(rows: Sequence[Row], going: Collection[str]) -> list[str]:
-    """Sort each differential backup before its full backup, so that an interrupted run leaves none without its full backup."""
+    """Sort each differential backup before its full backup.
+
+    An interrupted deletion then leaves no differential backup without its full backup.
+    """
     users: dict[str, set[str]] = {name: set() for name in sorted(going)}
     for row in rows:
         if row.name in users:

@@ -42,7 +42,7 @@ STATES: tuple[State, ...] = ("whole", "partial", "damaged", "unknown")
 
 @dataclass(frozen=True, kw_only=True)
 class StoredVolumeBackup:
-    """The backup of one volume. It can be restored unless it has a `problem`, whatever the status of the entire backup."""
+    """The backup of one volume, which can be restored unless `problem` is set, whatever the status of the entire backup."""
 
     manifest: Manifest
     copy: VolumeCopy
@@ -239,7 +239,7 @@ def inspect_backup(
 ) -> Row:
     """Inspect one backup. Raises StateError, because an unreachable backup location says nothing about its backups.
 
-    Unless it `probes`, files that cannot be read go unnoticed.
+    Unreadable files are detected only if `probes` is true.
     """
     load_inventory_once(location, parse_cluster_name(name), keys, files)
     try:

@@ -1,6 +1,7 @@
 """Detects vanished backups: known backups that are missing although `prune` would keep them.
 
-`create` and `prune` leave an inventory beside the backups. It can stop a prune, but never makes one delete more.
+`create` and `prune` store an inventory of the known backups beside the backups. The inventory can stop a prune, but never causes
+a prune to delete more.
 """
 
 from __future__ import annotations
@@ -177,7 +178,10 @@ class Inventory:
         ]
 
     def _build_row_from_inventory(self, name: str) -> Row:
-        """Describe a backup as if its files were intact. If the inventory has no manifest for it, only its time is known."""
+        """Describe a backup as if its files were intact.
+
+        If the inventory has no manifest for the backup, only the backup's time is known.
+        """
         manifest = self._stored.manifests.get(name)
         copies = tuple(StoredVolumeBackup(manifest=manifest, copy=copy) for copy in manifest.volumes) if manifest else ()
         row = Row(name, parse_backup_time(name), self._stored.verified.get(name, 0), manifest, contents=manifest, copies=copies)

@@ -1,7 +1,7 @@
 """Replaces the backup key in the state.
 
-Whoever has a replaced key can still sign and seal with it. So the new key vouches for the files that exist at the rotation,
-and a replaced key counts only for those.
+Anyone who has a replaced key can still sign and seal files with that key. The new key therefore certifies the files that exist at
+the rotation, and a replaced key is trusted only for those files.
 """
 
 from __future__ import annotations

@@ -65,7 +65,7 @@ def append_signature(line: bytes, signing_key: Secret) -> bytes:
 
 
 def check_signature(line: bytes, signature: str, public: str, name: str) -> None:
-    """Verify the signature. Raises KubernetesError `backup/forged` if no node of this cluster made it."""
+    """Verify the signature. Raises KubernetesError `backup/forged` if no node of this cluster created the signature."""
     from cryptography.exceptions import InvalidSignature
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.hashes import SHA256

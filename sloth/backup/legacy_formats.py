@@ -1,7 +1,7 @@
-"""Reads what earlier releases have stored in a backup location, or in the data that a backup brings back.
+"""Reads the formats that earlier releases stored in a backup location or in the data that a backup restores.
 
 A stored backup is signed and never rewritten, so these conversions run at every read. The scripts that unpack a backup on the
-nodes have their own branches: `unpack_volume.sh`, and `replay.sh` of the addon `postgres`.
+nodes handle old formats separately: `unpack_volume.sh`, and `replay.sh` of the addon `postgres`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Distinguishes the backups of a restored cluster from the backups that its former nodes still upload.
+"""Distinguishes the backups of a restored cluster from the backups that the cluster's former nodes still upload.
 
-Each restore starts a lineage. Its ID is a key in etcd, so that it goes with the data, and nodes copy it into their manifests.
-A sealed note beside the backups names the lineages that the restore has ended. docs/decisions/0071-backups-that-protect.md
+Each restore starts a new history of the data, called a lineage. The lineage's ID is a key in etcd, so that the ID stays with the
+data, and nodes copy the ID into their manifests. A sealed note beside the backups names the lineages that the restore has ended.
+See docs/decisions/0071-backups-that-protect.md.
 """
 
 from __future__ import annotations
@@ -144,7 +145,8 @@ def read_lineages(
 ) -> Lineages:
     """Read the restore notes among `files`, the notes seen earlier, and the state's own note. Raises StateError.
 
-    `following` is the lineage of chosen data. Of the restores onto other machines, only those that led to it count.
+    `following` is the lineage of the data that was chosen. A restore onto other machines counts only if the restore led to that
+    lineage.
     """
     recorded = get_recorded_lineage(record)
     notes, doubtful = _read_restore_notes(location, cluster, record, files)

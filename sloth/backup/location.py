@@ -32,7 +32,7 @@ class BackupLocation(Protocol):
         """Map the files whose names begin with `start` to their versions, oldest first. Empty if versions are unavailable."""
 
     def version(self, name: str) -> str:
-        """A text that changes when a listed file is written again; "" if it is not known."""
+        """Return a text that changes whenever a listed file is rewritten, or "" if the version is unknown."""
 
     def names(self) -> list[str]:
         """Names of all files, sorted."""

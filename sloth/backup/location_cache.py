@@ -1,6 +1,7 @@
-"""Remembers what this machine has seen at a backup location. Nodes can write to the location, but not to this cache.
+"""Caches what this machine has seen at a backup location. Nodes can write to the location, but not to this cache.
 
-The file is no part of the record, because `status` and `list` take no lock. Lines are appended, so runs can share it.
+The cache is not part of the state, because `status` and `list` take no lock. Lines are only appended, so several runs can share
+the file.
 """
 
 from __future__ import annotations

@@ -48,7 +48,7 @@ def parse_backup_time(name: str) -> int:
 
 
 def build_volume_filename(name: str, number: int) -> str:
-    """The file of one volume in that backup."""
+    """Return the name of the file that holds volume `number` of the backup `name`."""
     return f"{name}{_VOLUME}{number}{ARCHIVE}"
 
 

@@ -70,8 +70,8 @@ def require_unambiguous(rows: Sequence[Row], lineages: Lineages, location: Backu
 def choose_most_current_backup(usable: Sequence[Manifest], record: Record) -> Manifest:
     """Return the backup closest to the cluster's current data. `usable` is sorted newest first.
 
-    If none was created since the last restore, that is the restored one: the backup made just before it contains the discarded
-    data.
+    If no backup was created since the last restore, return the restored backup, because the backup created just before the
+    restore contains the discarded data.
     """
     restored = get_last_result(record, "restored")
     since = (

@@ -42,9 +42,9 @@ def with_pre_restore_machines(record: Record, source: str) -> Record:
 
 
 def with_pre_restore_claims(record: Record, volumes: Iterable[Volume]) -> Record:
-    """Return the state with the locations of `volumes` added to the entry of `with_pre_restore_machines`.
+    """Return the state with the locations of `volumes` added to the entry that `with_pre_restore_machines` saved.
 
-    The restored API will not know them. Other PVCs keep their saved locations.
+    The restored API will not know these locations. Other PVCs keep their saved locations.
     """
     claims = {
         volume.claim: {"volume": volume.name, "node": volume.nodes[0], "path": volume.path, "continues": volume.continues}
@@ -69,7 +69,7 @@ def without_pre_restore_machines(record: Record) -> Record:
 
 
 def has_new_machine(record: Record, node: str) -> bool:
-    """Tell whether a node got its machine after `with_pre_restore_machines`."""
+    """Return whether a node's machine has changed since `with_pre_restore_machines` recorded the host keys."""
     return list(record.backup[_BEFORE]["host_keys"].get(node, ())) != _get_host_keys(record, node)
 
 

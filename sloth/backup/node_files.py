@@ -56,7 +56,7 @@ _MAKE_FOLDER = Do(title=f"create {OWN}", unless=f"[ -d {OWN} ]", run=f"mkdir -p 
 
 
 def install_backup_program_steps(origin: Origin, keys: Keys) -> list[Step]:
-    """Install what a control-plane node needs to create backups."""
+    """Return the steps that install the backup program and its keys on a control-plane node."""
     return [
         _MAKE_FOLDER,
         Put(path=CERTIFICATE, content=keys.certificate, mode=0o600),
@@ -182,7 +182,10 @@ def volume_collector_steps(node: Node, kubectl: str, wanted: BackupVolumesSpec, 
 
 
 def wal_shipper_steps(node: Node, cluster: str, kubectl: str, etcd_flags: str) -> list[Step]:
-    """Let a control-plane node ship the write-ahead log of databases. It needs `volume_collector_steps` and `timer_steps`."""
+    """Return the steps that let a control-plane node upload the write-ahead log of databases.
+
+    The node also needs `volume_collector_steps` and `timer_steps`.
+    """
     service, timer = f"{WAL_UNIT}.service", f"{WAL_UNIT}.timer"
     program = render_template("wal/ship_log.sh", CLUSTER=cluster, KUBECTL=kubectl, ETCD=etcd_flags, REPLACED=REPLACED_IN_ETCD)
     return [

@@ -1,7 +1,7 @@
-"""Scripts that copy a folder from one node to another, over the mesh. Both ends are jobs of unpack_volume.sh.
+"""Copies a directory from one node to another over the mesh. Sender and receiver are jobs of unpack_volume.sh.
 
-The stream is encrypted for a key of its own, because the mesh does not encrypt on trusted networks. age also proves that all
-of it has arrived unchanged; the sender's exit code proves that it had all files.
+The stream is encrypted with its own key, because the mesh does not encrypt on trusted networks. age also proves that the whole
+stream arrived unchanged, and the sender's exit code proves that the stream contained all files.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ NULL_VIEW = TransferView(show=lambda _title, _node: nullcontext(lambda _done, _t
 
 
 def install_steps() -> list[Step]:
-    """Install what a node needs to send or receive a folder."""
+    """Return the steps that install the programs with which a node sends or receives a directory."""
     return [
         install_age_and_zstd(),
         install_unpack_program(),

@@ -1,7 +1,7 @@
 """Finds the original version of each overwritten file in a bucket. The rest of the run then reads that version.
 
-The original manifest is the pinned one, or else the first with a valid signature: a node can add versions, but no earlier ones.
-It has the digests of the other files.
+The original manifest is the pinned version, or else the first version with a valid signature, because a node can add only later
+versions. That manifest contains the digests of the other files.
 """
 
 from __future__ import annotations

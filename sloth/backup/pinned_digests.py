@@ -1,7 +1,8 @@
 """Detects backups that were replaced after sloth saw them, even by files with the same size and a node's signature.
 
-A pin is the digest of a manifest's signed line, and the fingerprint of the key that the backup is for. The manifest has the
-digests of all other files. Those are read again only when their version (ETag, or time of change) is no longer the same.
+For each backup, sloth stores a pin: the digest of the manifest's signed line, and the fingerprint of the backup's encryption key.
+The manifest contains the digests of all other files. These files are read again only when their version (ETag or modification
+time) changes.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ def find_verified_pin(location: BackupLocation, name: str, ring: Sequence[Keys])
 
 
 def pin_manifest(location: BackupLocation, manifest: Manifest, text: bytes) -> None:
-    """Remember a trusted manifest as it is stored."""
+    """Remember the digest and the stored version of a trusted manifest."""
     location.seen.put("manifest", manifest.name, f"{digest_manifest(text)} {manifest.sealed_for}")
     location.seen.put("sound", manifest.name + MANIFEST, location.version(manifest.name + MANIFEST))
 

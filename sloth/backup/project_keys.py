@@ -59,7 +59,7 @@ def replace_keys_except(valid: Collection[str], client: Client) -> dict[str, str
 
 
 def _replace_secret(secret: Object, client: Client) -> Object:
-    """Store a new key. The Secret comes first, because the new pods read it when they start."""
+    """Store a new key in the Secret. The Secret is changed first, because new pods read the Secret when they start."""
     notes = {_REPLACES: json.dumps(_read_public_parts(secret))}
     patch = {
         "metadata": {"annotations": notes},
@@ -101,7 +101,10 @@ def _parse_public_parts(text: str | bytes) -> dict[str, str]:
 
 
 def _propagate_public_key(secret: Object, client: Client) -> None:
-    """Write the Secret's public key wherever `deploy` has written the previous one, which replaces those pods."""
+    """Write the Secret's public key to every object in which `deploy` wrote the previous public key.
+
+    This change replaces the affected pods.
+    """
     meta = secret["metadata"]
     if _REPLACES not in meta.get("annotations", {}):
         return

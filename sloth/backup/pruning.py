@@ -1,4 +1,4 @@
-"""Decides which backups `prune` keeps, and verifies the kept backups that it relies on before others are deleted."""
+"""Decides which backups `prune` keeps, and verifies the essential kept backups before any other backup is deleted."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def keep_displaced_backups(
 ) -> PruningPlan:
     """Also keep the backups that a flood of new backups may have displaced. This protects unattended runs.
 
-    A node can sign any number of backups with any time, but it can add neither manual ones nor runs of the schedule.
+    A node can sign any number of backups with any time, but can add neither manual backups nor runs of the schedule.
     """
     if not plan.going:
         return plan

@@ -41,7 +41,8 @@ def build_retention_policy(wanted: KeepSpec) -> dict[str, int]:
 def find_misordered_backups(taken: Mapping[str, int], revision: Mapping[str, int]) -> set[str]:
     """Return the backups that have a later etcd revision than a newer backup.
 
-    A node's clock was wrong, or the newer one is from a recreated cluster. Either way its time is no reason to delete it.
+    Either a node's clock was wrong, or the newer backup is from a recreated cluster. In both cases, the time of a returned backup
+    is no reason to delete that backup.
     """
     found, lowest = set(), max(revision.values(), default=0)
     for name in sorted(taken, key=lambda name: (taken[name], name), reverse=True):

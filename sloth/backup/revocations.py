@@ -1,4 +1,4 @@
-"""Records in the state what a restore must revoke again, so that an interrupted restore does not forget it."""
+"""Records in the state the revocations that a restore must repeat, so that an interrupted restore loses none."""
 
 from __future__ import annotations
 

@@ -111,7 +111,10 @@ def render_local_storage_script(spec: ClusterSpec) -> str:
 
 
 def render_s3_upload(url: str, *, proxy: bool = False) -> str:
-    """Script that uploads a backup to a bucket; `url` is that of the folder in it, with the bucket first in its path."""
+    """Render the script that uploads a backup to a bucket.
+
+    `url` is the URL of the target directory, and the first segment of the URL's path is the bucket.
+    """
     parts = url.split("/")
     bucket_url, prefix = "/".join(parts[:4]), "".join(f"{part}%2F" for part in parts[4:])
     script = render_template(

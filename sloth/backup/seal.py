@@ -1,7 +1,7 @@
 """Authenticates with an HMAC, called a seal, the files at a backup location that only a holder of the state may write.
 
-A seal needs the private backup key. A computer without it writes none, and believes those that it finds: it can neither prune
-nor open that key's backups, so a false seal only misleads its lists.
+A seal needs the private backup key. A computer without that key writes no seals, and trusts the seals that it finds. Such a
+computer can neither prune nor decrypt the key's backups, so a forged seal can only make its listings wrong.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def seal_manifest(text: bytes, name: str, keys: Keys) -> bytes:
 
 
 def seal_snapshot(manifest: Manifest, keys: Keys) -> dict[str, str]:
-    """Return the field with which a node marks this one backup as manual, when it adds the volumes."""
+    """Return the field with which a node marks this particular backup as manual while adding the volumes."""
     if keys.key is None:
         return {}
     return {_SNAPSHOT_FIELD: _compute_seal({"archive_sha256": manifest.archive_sha256}, manifest.name + ARCHIVE, keys.key)}

@@ -88,7 +88,7 @@ class BackupSearch:
             )
 
     def _read_until_usable(self, names: Sequence[str]) -> None:
-        """Read backups, newest first, until one has a restorable snapshot and one lists all volumes."""
+        """Read backups, newest first, until some backup has a restorable snapshot and some backup lists all volumes."""
         discarded = {*self._ahead, *(get_discarded_backups(self._record) or ())}
         has_snapshot = has_volumes = False
         for name in names:

@@ -54,7 +54,7 @@ class UnfinishedRestore:
     def id(self) -> str:
         """An ID that distinguishes this restore from an earlier restore of the same backup.
 
-        It is written to a node when that node's part is done.
+        The ID is written to a node when that node's part of the restore is done.
         """
         return f"{self.name}/{self.begun}"
 
@@ -161,7 +161,8 @@ def with_merged_keys(record: Record, others: Iterable[Keys]) -> Record:
 def record_after_delete(record: Record) -> Record | None:
     """Return the state to keep after a cluster is deleted: the backup keys, and the spec, which has the backup location.
 
-    None if it never had a backup, or if only other computers can open them: a new cluster must not encrypt for those.
+    Return None if the cluster never had a backup, or if only other computers can decrypt the backups. A new cluster must not
+    encrypt for keys that only other computers hold.
     """
     if not any(keys.key for keys in get_keyring(record)):
         return None
@@ -178,7 +179,7 @@ def record_after_delete(record: Record) -> Record | None:
 
 
 def list_deleted_cluster_ids(record: Record) -> list[str]:
-    """List the ids of the deleted clusters whose backup keys this one has inherited."""
+    """List the IDs of the deleted clusters whose backup keys this cluster has inherited."""
     return list(record.backup.get("deleted", {}).get("clusters", ()))
 
 
@@ -202,9 +203,10 @@ def with_last_result(record: Record, kind: str, what: OperationResult) -> Record
 
 
 def with_completed_restore(record: Record, what: OperationResult, passed: Iterable[str] | None) -> Record:
-    """Record a restore, and the backups that are newer than the restored one (None: no backup was restored).
+    """Record a restore, and the backups in `passed`, which are newer than the restored backup.
 
-    By name, because their times come from nodes and `what.at` from this machine: either clock may be wrong.
+    `passed` is None if no backup was restored. The backups are recorded by name, because their times come from nodes and
+    `what.at` comes from this machine, and either clock may be wrong.
     """
     return _with_backup_entries(
         with_last_result(record, "restored", what), tried={}, passed={} if passed is None else {"names": sorted(passed)}
@@ -223,9 +225,10 @@ def find_backup_tried_instead(record: Record, newest: str) -> str:
 
 
 def with_next_revision(record: Record, snapshot: int) -> Record:
-    """Choose the first revision for a restore of a snapshot at that revision: far above it, and above all earlier restores.
+    """Choose the etcd revision at which a restored cluster starts: far above `snapshot` and above all earlier restores.
 
-    A client that watches from a higher revision than etcd's gets no events, and no error either.
+    `snapshot` is the snapshot's revision. A client that watches from a higher revision than etcd's gets neither events nor an
+    error.
     """
     earlier = record.backup.get("revision", {}).get("first", 0)
     first = max(snapshot, earlier) + _REVISION_GAP

@@ -29,7 +29,7 @@ WAL_UNIT = f"{UNIT}-wal"
 
 
 def remove_timer() -> Do:
-    """Remove the timer, the upload script and its credentials, if they exist."""
+    """Return the step that removes the timer, the upload script and the upload credentials, if these files exist."""
     units = f"{UNITS}/{UNIT}.timer {UNITS}/{UNIT}.service"
     files = f"{units} {SEND} {CURL} {PRUNE} {PRUNE}.jq {LEDGER}"
     return Do(

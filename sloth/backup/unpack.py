@@ -296,7 +296,7 @@ class _UnpackJob:
         return run_with_reconnect(step, self.target.node, self.archive.note)
 
     def _raise_if_damaged(self, status: Status) -> None:
-        """Raise Damage if all bytes have arrived, and they are wrong."""
+        """Raise DamagedFileError if the transfer is complete but the received data is corrupt."""
         key = self.archive.key
         if status["exit-read"] != "0" or (key and not (status["exit-split"] == "0" and status["digest"])):
             return

@@ -1,6 +1,7 @@
 """Builds the steps that query nodes about local volumes, and stores in the state the volume backups that await a new node.
 
-A copy is `tar | zstd | age`. Those of earlier releases have the format of a backup's archive (`sloth.backup.scripts`).
+A volume backup has the format `tar | zstd | age`. The volume backups of earlier releases have the same format as a backup's
+archive.
 """
 
 from __future__ import annotations

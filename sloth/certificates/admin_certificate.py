@@ -1,4 +1,7 @@
-"""Issues the administrator's client certificate for use outside the nodes. It lasts a year; the one on the nodes lasts ten."""
+"""Issues the administrator's client certificate for use outside the nodes.
+
+This certificate is valid for one year. The administrator's certificate on the nodes is valid for ten years.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Models the rotation of CAs, with a period in which both the old and the new CAs are trusted.
 
-The order is that of kubernetes.io, "Manual Rotation of CA Certificates": all components trust both; then all certificates are
-signed by the new ones; then the old ones are removed. The stage is recorded before it is applied, so that a run can be
+The stages follow kubernetes.io, "Manual Rotation of CA Certificates": all components trust the old and the new CAs, then the new
+CAs sign all certificates, and then the old CAs are removed. Each stage is recorded before it is applied, so that a run can be
 interrupted anywhere.
 """
 
@@ -49,7 +49,7 @@ class Rotation:
     spared: tuple[str, ...] = ()  # `KIND NAMESPACE NAME` of workloads that do not use the authorities; not stored
 
     def trusted(self, name: str) -> str:
-        """Trusted certificates in this stage. The first one signs."""
+        """Return the CA certificates that are trusted in this stage. The first certificate belongs to the signing CA."""
         one = self.authorities[name]
         return {"trust": one.old + one.new, "leaves": one.new + one.old, "nodes": one.new + one.old, "drop": one.new}[self.stage]
 

@@ -1,6 +1,6 @@
-"""Derives certificates for mutual TLS from a secret in the state, byte for byte, so that nothing is stored and nothing drifts.
+"""Derives identical mutual TLS certificates from a secret in the state each time, so nothing is stored or drifts.
 
-They do not expire (RFC 5280, 4.1.2.5); another `purpose` replaces them.
+The certificates do not expire (RFC 5280, 4.1.2.5). To replace the certificates, pass another `purpose`.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ class RenewsWorkers(Protocol):
     """Worker certificates must be renewed explicitly too. Requires Certificates."""
 
     def renew_worker(self, node: Node, cluster: Cluster) -> Script[None]:
-        """Renew all certificates of this worker; waits until it works. Runs in parallel on several nodes."""
+        """Renew all certificates of this worker, and wait until the worker is working. Runs in parallel on several nodes."""
 
 
 @runtime_checkable

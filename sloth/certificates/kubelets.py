@@ -1,7 +1,7 @@
 """Has the cluster's CA sign the certificates that kubelets present to the API server and to metrics-server.
 
-No key travels, and no node chooses its names: a control-plane node signs a node's public key for the name and address that sloth
-leased to it.
+No private key leaves its node, and no node chooses the names in its certificate. A control-plane node signs a node's public key
+for the name and address that sloth allocated to that node.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Renews the service account tokens of a node's pods, during a rotation of the signing key or when the node returns after one."""
+"""Renews the service account tokens of a node's pods.
+
+The renewal happens during a rotation of the signing key, or when the node returns after such a rotation.
+"""
 
 from __future__ import annotations
 

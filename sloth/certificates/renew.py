@@ -30,9 +30,8 @@ def require_renewal_support(distribution: Distribution) -> Certificates:
 def require_healthy_control_plane(cluster: Cluster, what: str, *, spares: bool = False) -> None:
     """Raise KubernetesError if a control-plane node is unhealthy.
 
-    These nodes restart one at a time, and etcd could lose quorum while another one is down.
-
-    With `spares`, silent ones are accepted if the quorum holds without them and one more.
+    These nodes restart one at a time, and etcd could lose quorum if another node is down during a restart. With `spares`,
+    unreachable nodes are accepted if etcd keeps quorum without these nodes and the restarting node.
     """
     leases = [lease.name for lease in cluster.record.leases if lease.role == "control-plane"]
     ill = [name for name in leases if not _is_healthy(cluster, name)]
@@ -49,7 +48,7 @@ def require_healthy_control_plane(cluster: Cluster, what: str, *, spares: bool =
 
 
 def require_all_nodes_reachable(cluster: Cluster, what: str, *, detail: str, then: str) -> None:
-    """Refuse a change that all nodes must get while one of them is unreachable."""
+    """Raise KubernetesError if a node is unreachable, for a change that all nodes must receive."""
     away = [lease.name for lease in cluster.record.leases if cluster.fact(lease.name).get("kube.state") != "joined"]
     if away:
         raise KubernetesError(

@@ -15,7 +15,10 @@ _LIFETIME = timedelta(days=825)  # Apple's systems trust none that lasts longer
 
 
 def create_self_signed(common_name: str, names: Sequence[str], *, mutual: bool = False) -> tuple[bytes, bytes]:
-    """Return a certificate for these host names and addresses, and its key, as PEM. With `mutual`, clients may show it too."""
+    """Return a certificate for these host names and addresses, and its key, as PEM.
+
+    With `mutual`, the certificate is also valid for client authentication.
+    """
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if mutual else [])]
     signer = ec.generate_private_key(ec.SECP256R1())
     start = datetime.now(UTC) - timedelta(hours=1)

@@ -24,7 +24,10 @@ _NONE = "<none>"  # an empty column
 
 
 def renew_token_secrets(admin: Admin) -> Script[list[str]]:
-    """Have the controller manager write a new token into each token's Secret. Returns what their owners must do."""
+    """Have the controller manager write a new token into each token Secret.
+
+    Return notes about the manual actions that the owners of the Secrets must take.
+    """
     rows = yield from _list_table_rows(
         "list the Secrets with tokens", f"{_SECRETS} {admin.quick}", f"{_NAME},IMMUTABLE:.immutable"
     )
@@ -62,9 +65,10 @@ def renew_token_files(restart_kubelet: Sequence[Step]) -> Script[list[str]]:
 
 
 def restart_network_pods(node: Node, admin: Admin, *, waits: bool) -> Script[None]:
-    """Replace the node's pods of DaemonSets that have a token and the host's network: Calico, for one, copies a token to disk.
+    """Replace the node's DaemonSet pods that have a token and use the host's network.
 
-    They are deleted, because a rollout would wait for every node that is off. `OnDelete` leaves restarts to the owner.
+    Calico, for example, copies a token to disk. The pods are deleted, because a rollout would wait for every node that is off.
+    The pods of a DaemonSet with the strategy `OnDelete` are left for the owner to restart.
     """
     listed = f"kubectl get daemonsets -A {admin.quick}"
     sets = yield from _list_table_rows("list DaemonSets", listed, "UID:.metadata.uid,STRATEGY:.spec.updateStrategy.type")

@@ -59,6 +59,6 @@ def is_go_style_flag(word: str) -> bool:
 
 
 def split_at_double_dash(words: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return sloth's own words, and those from `--` on."""
+    """Split the arguments into sloth's own arguments and the rest, which begins with `--`."""
     end = words.index("--") if "--" in words else len(words)
     return list(words[:end]), list(words[end:])

@@ -156,7 +156,7 @@ def _choose_provider_template(provider: str | None) -> str:
 
 
 def _report_created_spec(options: Options, path: Path, text: str, taken: list[str], *, next_command: str) -> Outcome:
-    """Name the new file, and what is left to do before the cluster can be created."""
+    """Report the name of the new file, and the steps that remain before the cluster can be created."""
     from sloth.files.yaml_edit import YamlEditor
 
     document = YamlEditor(text)

@@ -17,7 +17,7 @@ _MAX_NAME_LENGTH = 20  # clouds limit the names of machines, which begin with it
 
 
 def choose_spec_path(options: Options) -> Path:
-    """Return the file to create. Raises UsageError if it would replace or hide a spec."""
+    """Return the path of the spec file to create. Raises UsageError if that file would replace or hide an existing spec."""
     path = Path(options.files[0] if options.files else SPEC_NAMES[0])
     for name in SPEC_NAMES if path.name in SPEC_NAMES else (path.name,):
         if os.path.lexists(path.parent / name):

@@ -1,4 +1,4 @@
-"""The questions of `sloth init`. They go to stderr, because stdout may be redirected."""
+"""Asks the questions of `sloth init`. The questions go to stderr, because stdout may be redirected."""
 
 from __future__ import annotations
 
@@ -53,9 +53,9 @@ def build_default_answers(cloud: Cloud, *, may_ask: bool) -> Answers:
 def ask_init_questions(*, distribution: str | None = None, http_ports: bool | None = None) -> Answers | str:
     """Ask for provider, location, size, numbers of nodes, distribution, ports and maintenance, and show the price.
 
-    An argument answers its question, and leaves out the providers to which it does not apply.
-    For existing hosts, return only the provider's name: its template shows how to list them.
-    Raises UsageError at the end of input.
+    A given argument replaces the corresponding question, and hides the providers that do not support the argument. For existing
+    hosts, return only the provider's name, because the provider's template shows how to list the hosts. Raises UsageError at the
+    end of input.
     """
     clouds = {name: plugin for name in registry.names("providers") if isinstance(plugin := registry.provider(name), Cloud)}
     say("Enter accepts the value in brackets. Nothing is created yet.\n")

@@ -25,7 +25,7 @@ class LazyCommands(UserDict[str, Any]):
 
 
 def add_lazy_group(app: typer.Typer, name: str, module: str, text: str) -> None:
-    """Add a command group. `register(group)` in `module` adds its commands on first use. `text` = its help."""
+    """Add a command group with the help `text`. On first use, `register(group)` in `module` adds the group's commands."""
 
     class LazyGroup(Group):
         def __init__(self, **settings: Any) -> None:

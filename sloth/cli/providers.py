@@ -72,7 +72,10 @@ def show_provider(name: str, live: Options | None = None) -> Outcome:
 
 
 def _query_account_offer(plugin: Provider, options: Options) -> dict[str, Any]:
-    """Query the cloud for what an account can use. The account is the spec's, or else that of the environment's credentials."""
+    """Query the cloud for the resources that an account can use.
+
+    The account comes from the spec, or else from the credentials in the environment.
+    """
     from sloth.contracts.cloud import Cloud
     from sloth.model.spec import ClusterSpec
     from sloth.runtime.pulumi import query_catalogue

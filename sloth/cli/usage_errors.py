@@ -1,6 +1,7 @@
 """Turns an invalid command line into an error whose hint is the command line that was probably meant.
 
-A hint is a guess. So it never consents to anything, and it keeps every word that may limit the command, or leads to help.
+Because the hint is a guess, the hint never includes an option that gives consent. The hint either keeps every argument that may
+limit the command, or points to the help.
 """
 
 from __future__ import annotations
@@ -246,7 +247,7 @@ def _correct_kube_line(common: list[str], words: list[str]) -> list[str]:
 
 
 def _correct_arguments(line: CommandLine) -> list[str]:
-    """Return the command with its flags and arguments corrected, or the help that explains them."""
+    """Return the command line with corrected flags and arguments, or else the command line that shows the relevant help."""
     own, theirs = split_at_double_dash(line.rest)
     words = _parse_arguments(own, index_options(line.command.params))
     _move_arguments_to_options(line, words)

@@ -21,7 +21,7 @@ _MEMORY = frozenset({"memory (mib)"})
 
 
 def size_errors(request: PoolRequest, catalogue: Catalogue) -> list[ConfigError]:
-    """Errors for unknown sizes of a pool, and for those that are too small or cannot boot its image."""
+    """Return errors for a pool's machine sizes that are unknown, are too small, or cannot boot the pool's image."""
     unknown = [
         ConfigError(
             "cloud/unknown-size",

@@ -1,6 +1,7 @@
 """Tracks the sizes and locations that a cloud has refused for lack of capacity.
 
-They stay in the record until the machines exist or nothing is left to try, so that the next run or plan goes on from there.
+The refusals stay in the state until the machines exist or no choice is left, so that the next run or plan continues with the
+remaining choices.
 """
 
 from __future__ import annotations

@@ -62,7 +62,7 @@ def keep_applied_access(applied: AccessSpec, wanted: AccessSpec) -> AccessSpec:
 
 
 def get_auto_cidr(record: Record, provider: str) -> str:
-    """Return the CIDR that `auto` stands for in that provider's firewalls; "" if it is unknown."""
+    """Return the CIDR that `auto` resolves to in the provider's firewalls, or "" if the CIDR is unknown."""
     return str(record.providers.get(provider, {}).get(_AUTO_CIDR_KEY, ""))
 
 

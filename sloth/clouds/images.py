@@ -54,7 +54,7 @@ class Images:
         return placement if pin == placement["image"] else {**placement, "withdrawn_image": pin}
 
     def _resolve(self, catalogue: Catalogue, name: str, location: str, architecture: str) -> Image:
-        """Resolve one name; the id is empty if the cloud does not offer it."""
+        """Resolve an image name to an image. The ID is empty if the cloud does not offer the image."""
         offered = images_for_architecture(catalogue, architecture).values()
         plain_key = image_key(catalogue, name, location, architecture)
         current = name if name in offered else catalogue.images.get(plain_key, "")

@@ -1,4 +1,7 @@
-"""Decides which location a new node inherits. A cloud disk cannot leave its location, so its pod needs a successor node there."""
+"""Decides which location a new node inherits from its predecessor.
+
+A cloud disk cannot leave its location, so the pod that uses the disk needs a new node in the same location.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +26,11 @@ class _NodeSlot(NamedTuple):
 
 
 def inherit_locations(spec: ClusterSpec, record: Record, plan: Plan, names: Collection[str]) -> dict[str, str]:
-    """Map each node in `names` that has a predecessor to the predecessor's location, if the node's pool still lists it.
+    """Map each node in `names` that has a predecessor to the predecessor's location, if the node's pool lists that location.
 
-    A node succeeds its own former machine, and a spare the node that it stands in for. The others share the locations of the
-    nodes that leave or have left: first those of their pool, then those of their role.
+    A recreated node's predecessor is the node's former machine. A spare's predecessor is the node that the spare stands in for.
+    The other new nodes share the locations of the nodes that leave or have left: first the nodes of the same pool, then the nodes
+    with the same role.
     """
     pending = record.goal or PendingChange()
     new = [lease for lease in plan.leases if lease.name in names]

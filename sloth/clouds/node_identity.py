@@ -1,6 +1,7 @@
 """Tracks the identity of a machine at a cloud whose metadata service would also give the machine's tokens to pods.
 
-It is fixed when the machine is created, so the node's filter is there before the first pod and stays as long as the identity.
+The identity is set when the machine is created. The node's filter for the metadata service therefore exists before the first pod
+starts, and stays as long as the identity.
 """
 
 from __future__ import annotations

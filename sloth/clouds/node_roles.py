@@ -1,6 +1,6 @@
 """Tracks the permissions of nodes at their cloud: roles and additional firewalls.
 
-Placements remember them, because pods need them until a removed pool is drained.
+The nodes' placements in the state keep these permissions, because pods need the permissions until a removed pool is drained.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ Placements = Mapping[str, Mapping[str, Any]]
 
 
 def roles_by_pool(cloud: Cloud, spec: ClusterSpec, placements: Placements) -> dict[str, Any]:
-    """Map pools to their roles: as in the spec, or as last applied for a pool that is no longer there."""
+    """Map pools to their cloud roles. A pool that was removed from the spec keeps the role that was last applied."""
     return _merge_with_applied({pool.name: cloud.node_rights(spec, pool) for pool in cloud.pools(spec)}, placements, _ROLE)
 
 

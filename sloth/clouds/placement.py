@@ -1,7 +1,7 @@
-"""Chooses size, location and image of each new node before anything is created. The choice is kept in the record.
+"""Chooses the size, location and image of each new node before anything is created. The state keeps the choice.
 
-Sizes in a pool's list are tried in order, locations in turn. A successor tries all sizes in its inherited location first.
-All problems are reported together.
+A pool's sizes are tried in order, and new nodes are spread across the pool's locations. A node that succeeds another node first
+tries all sizes in the predecessor's location. All problems are reported together.
 """
 
 from __future__ import annotations
@@ -209,7 +209,7 @@ def _explain_fallback(request: PoolRequest, size: str, location: str, first_loca
 def _sizes_by_node(
     pools: Mapping[str, PoolSpec], new: Sequence[str], placements: Mapping[str, Placement], cloud: Cloud, spec: ClusterSpec
 ) -> dict[str, str]:
-    """Size of each new node: the chosen one, else the first requested one, so that quotas are checked anyway."""
+    """Map each new node to its chosen size, or else to the first requested size, so that quotas are always checked."""
     sizes = {}
     for name in new:
         if pool := pools.get(pool_of(name)):

@@ -111,7 +111,7 @@ def images_for_architecture(catalogue: Catalogue, architecture: str) -> dict[str
 
 
 def is_bootable(catalogue: Catalogue, images: Sequence[str], size: str) -> bool:
-    """False if the cloud has these images only for another architecture than that of the size."""
+    """Return False if the cloud offers these images only for an architecture that differs from the size's architecture."""
     offers = {each: images_for_architecture(catalogue, each) for each in (AMD64, ARM64)}
     names = {kind: {*(key.partition("@")[0] for key in found), *found.values()} for kind, found in offers.items()}
     has = [kind for kind in names if names[kind].intersection(images)]

@@ -24,9 +24,8 @@ def owning(
 ) -> T:
     """Mark to what extent sloth owns the properties of a declared resource, and return the resource.
 
-    Properties are given as Pulumi paths, such as `vpcConfig.subnetIds`.
-
-    `Marks` explains the kinds. Call it once for a resource.
+    Properties are given as Pulumi paths, such as `vpcConfig.subnetIds`. `Marks` explains the kinds of ownership. Call this
+    function once for each resource.
     """
     collected = _COLLECTED.get()
     if collected is not None:

@@ -1,7 +1,7 @@
 """Finds the public address of this machine, for `auto` in `spec.access`.
 
-Asks two well-known HTTPS services in parallel. One answer is enough; two must agree, because a wrong address would open a cluster
-to another host.
+Queries two well-known HTTPS services in parallel. One response is enough. If both services respond, the responses must agree,
+because a wrong address would open a cluster to another host.
 """
 
 from __future__ import annotations

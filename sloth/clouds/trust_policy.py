@@ -9,9 +9,10 @@ Statement = Mapping[str, Any]
 
 
 def with_trust_limits(own: Mapping[str, Any], live: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Add the conditions and denials of the cloud's policy to sloth's, which has one statement for one service.
+    """Add the conditions and denials of the cloud's `live` policy to sloth's `own` policy.
 
-    The result admits nobody whom sloth's policy does not admit: further principals and actions go.
+    sloth's policy has one statement for one service. The result allows nobody whom sloth's policy does not allow, so additional
+    principals and actions are dropped.
     """
     [mine] = own["Statement"]
     statements = _as_list(live.get("Statement"))

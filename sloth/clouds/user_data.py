@@ -95,7 +95,7 @@ def _write_file_command(path: str, content: str) -> list[str]:
 
 
 def host_key(request: MachineRequest) -> dict[str, Any]:
-    """The one-time host key as cloud-config's `ssh_keys`; empty without one."""
+    """Return the one-time host key as cloud-config's `ssh_keys`, or an empty mapping if the request has no such key."""
     if request.boot_key_private is None:
         return {}
     name = _KEY_NAMES.get(request.boot_key_public.split()[0], "ecdsa")

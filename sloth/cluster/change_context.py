@@ -29,7 +29,7 @@ def open_change_context(options: Options, loaded: Loaded, request: Request) -> I
 
 
 def allow_own_address(options: Options, loaded: Loaded) -> None:
-    """Allow this machine's address through the firewall, for an `up` that inspects the cluster before locking it.
+    """Allow this computer's address through the firewall, so that `up` can inspect the cluster before taking the lock.
 
     Raises SlothError.
     """

@@ -1,4 +1,4 @@
-"""Declares the requirements of `up` and of the commands that preview it."""
+"""Declares the requirements of `up` and of the commands that preview `up`."""
 
 from dataclasses import replace
 

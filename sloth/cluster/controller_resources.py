@@ -67,7 +67,7 @@ class CloudResources:
     trouble: str = ""  # the reason why the resources could not be listed
 
     def knows(self, text: str) -> bool:
-        """Return whether a cloud's description of a resource refers to one of these resources."""
+        """Return whether `text`, a cloud's description of a resource, contains the ID of a resource in this collection."""
         words = set(re.split(r"[\s(),/]+", text.lower()))
         return any(_short_handle(ident) in words for ident in self.ids)
 
@@ -78,7 +78,7 @@ class CloudResources:
 
     @property
     def released(self) -> tuple[str, ...]:
-        """Return the handles of the deletable disks and snapshots, and the names of the load balancers and their groups."""
+        """Return the IDs of the deletable disks and snapshots, and the names of the load balancers and security groups."""
         data: list[Disk | Snapshot] = [*self.disks, *self.snapshots]
         return (*(each.handle for each in data if each.handle and not each.stays), *self.balancers.values(), *self.groups)
 
@@ -127,7 +127,7 @@ class Release:
     title: str = "Delete cloud resources that Kubernetes created"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Delete the resources, if there are any that may be deleted."""
+        """Delete the cloud resources that may be deleted, and report the remaining resources."""
         left = self.made
         if self.made.going:
             try:
@@ -188,9 +188,9 @@ def _default_balancer_name(uid: str) -> str:
 
 
 def _security_group_names(cluster: str, meta: Mapping[str, Any]) -> tuple[str, str]:
-    """Return the AWS security group names for a Service's Classic and Network Load Balancers, which derive from its UID.
+    """Return the AWS security group names for a Service's Classic and Network Load Balancers.
 
-    See buildELBSecurityGroupList and GetSecurityGroupNameForNLB in cloud-provider-aws.
+    The names derive from the Service's UID. See buildELBSecurityGroupList and GetSecurityGroupNameForNLB in cloud-provider-aws.
     """
     digest = hashlib.sha256(f"{cluster}{meta['name']}{meta['namespace']}{meta['uid']}".encode()).hexdigest()
     namespace, name = (meta[key].replace("-", "")[:8] for key in ("namespace", "name"))
@@ -216,7 +216,10 @@ def _list_cloud_disks(client: Client) -> Iterator[Disk]:
 def delete_cloud_resources(
     made: CloudResources, client: Client, _say: object = None, *, seconds: float = _DELETION_TIMEOUT
 ) -> CloudResources:
-    """Delete the objects that have load balancers, and the PVCs and their pods. Return what remains. Raises ApiError."""
+    """Delete the objects that have load balancers, and the PVCs and their pods.
+
+    Returns the cloud resources that remain. Raises ApiError.
+    """
     claims = {disk.claim for disk in made.disks if not disk.stays}
     snapshots = [snapshot for snapshot in made.snapshots if not snapshot.stays]
     delete_snapshots(snapshots, client)

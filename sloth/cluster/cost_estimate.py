@@ -62,7 +62,10 @@ def _list_bill_items(cluster: Cluster, leases: Sequence[Lease], unplaced: Collec
 
 
 def _predict_placement(cloud: Cloud, spec: ClusterSpec, pool: str, location: str) -> Placement:
-    """Predict the machine that a later batch will create: the first available size, in the node's location if it has one."""
+    """Predict the size and location of a machine that a later batch will create.
+
+    The prediction is the first available size, in the node's location if the node already has a location.
+    """
     request = PoolRequest.of(cloud, spec, spec.pool(pool))
     location = location if location in request.locations else request.locations[0]
     listed = query_prices(cloud, spec, catalogue_request(cloud, spec)).sizes

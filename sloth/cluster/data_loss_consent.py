@@ -1,4 +1,7 @@
-"""Asks for consent to data loss once. A run lists all its losses before its first change, and then loses nothing else."""
+"""Asks the user once for consent to data loss.
+
+A run lists all data that will be lost before making its first change, and must not delete any other data.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, kw_only=True)
 class Consent:
-    """Describes what the user has already agreed to, and therefore needs no prompt."""
+    """Describes the actions that the user has already agreed to, which therefore need no prompt."""
 
     yes: bool = False
     allows_data_loss: bool = False
@@ -72,7 +75,10 @@ def confirm_data_loss(
 
 
 def _require_data_loss_flag(context: RunContext, loss: Loss, question: str) -> None:
-    """Raise KubernetesError for losses that need `--allow-data-loss`. An interactive user can waive exactly these losses."""
+    """Raise KubernetesError for data losses that need `--allow-data-loss`.
+
+    An interactive user can instead accept exactly the listed losses at a prompt.
+    """
     try:
         refuse_data_loss(loss, command=context.options.command)
     except SlothError as error:
@@ -112,7 +118,10 @@ def _ask_about_addons(
 
 
 def compare_addons(context: RunContext, unreachable: Mapping[str, Exception]) -> AddonComparisons | None:
-    """Compare the spec's addons with the running cluster, without changing anything. Return None if it does not respond."""
+    """Compare the spec's addons with the running cluster, without changing anything.
+
+    Returns None if the cluster does not respond.
+    """
     # These phases do not wait for an unreachable worker to time out.
     phases = [*find_server_phases(context.tools), ListAddonLosses(context.fetcher)]
     try:
@@ -124,9 +133,9 @@ def compare_addons(context: RunContext, unreachable: Mapping[str, Exception]) ->
 
 
 def dry_run_drains(context: RunContext, names: Sequence[str]) -> None:
-    """In a dry run, list the pods that would be lost with these nodes, and raise the errors that draining them would raise.
+    """In a dry run, list the pods that would be lost with the named nodes, and raise the errors that a drain would raise.
 
-    This is needed because a dry run skips the drains themselves.
+    The check is needed because a dry run skips the drains themselves.
     """
     members = [name for name in names if context.record.node(name).joined]
     if context.options.dry_run is None or not members:

@@ -1,4 +1,7 @@
-"""Defines the workflow of `sloth down`, which deletes all that provably belongs to the cluster and checks for leftovers."""
+"""Lists the phases of `sloth down`, which deletes the resources that provably belong to the cluster.
+
+The command also checks for leftover resources.
+"""
 
 from __future__ import annotations
 
@@ -33,8 +36,9 @@ def list_down_phases(
 ) -> list[Phase]:
     """List the phases of `down`.
 
-    `existing` is true if the cluster has hosts that sloth did not create, which must be logged in to and cleaned. `made` contains
-    the cloud resources that Kubernetes created. They are deleted first, and `report` receives those that remain.
+    `existing` is true if the cluster has hosts that sloth did not create. sloth must log in to such hosts and clean them. `made`
+    contains the cloud resources that Kubernetes created. These resources are deleted first, and `report` receives the resources
+    that remain.
     """
     release: list[Phase] = [Release(made, report)] if made and made.going else []
     if tools.reach:

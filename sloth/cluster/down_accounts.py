@@ -1,4 +1,4 @@
-"""Tells the cloud adapters what `down` may delete, and reports the resources that remain."""
+"""Tells the cloud adapters which resources `down` may delete, and reports the resources that remain."""
 
 from __future__ import annotations
 
@@ -38,7 +38,10 @@ class Accounts:
         self._announced = [item for _, account in self.clouds for item in account.owners().deletable]
 
     def update(self, made: CloudResources) -> None:
-        """Apply a newer list from the Kubernetes API. It can retain more resources, but never delete more than was announced."""
+        """Update the planned deletion with a newer list of the cloud resources that Kubernetes created.
+
+        The update can retain more resources, but never deletes more resources than were announced to the user.
+        """
         self.made = made
         retained = (*self._deletion.retained, *made.retained)
         self._deletion = replace(self._deletion, retained=retained, by_name=self.by_name, keeps_addresses=self.keeps_addresses)
@@ -87,7 +90,10 @@ class Accounts:
         return [line for cloud, account in self.clouds for line in _describe_kept_resources(cloud, account.owners(), self.made)]
 
     def find_undeleted(self) -> CloudResources:
-        """Return the resources that Kubernetes created and neither its controllers nor sloth deleted. Call after the deletion."""
+        """Return the cloud resources that Kubernetes created and that neither its controllers nor sloth deleted.
+
+        Call this method after the deletion.
+        """
 
         def deleted(handle: str) -> bool:
             return any(matches_kubernetes_handle(item, [handle]) for item in self._announced)

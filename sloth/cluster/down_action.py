@@ -93,7 +93,7 @@ def _describe_deletion(data: dict[str, Any], *, existed: bool) -> str:
 def _delete_cluster(
     options: Options, page: Page, *, yes: bool, forget_backups: bool, keep: bool, force: bool
 ) -> tuple[dict[str, Any], str, bool]:
-    """Delete everything. Return the result data, the message about backups, and whether there was a state to delete."""
+    """Delete the cluster. Return the result data, the message about backups, and whether there was a state to delete."""
     loaded = load_selected_spec(options)
     spec = loaded.spec
     page.cluster = spec.name
@@ -206,7 +206,10 @@ def _delete_or_reduce_state(context: RunContext, accounts: Accounts, *, force: b
 
 
 def _reduce_to_network(record: Record, *, forget_backups: bool) -> Record:
-    """Reduce a deleted cluster's state to what a later `down` or `up` needs to prove ownership of the remaining resources."""
+    """Reduce a deleted cluster's state to the fields that prove ownership of the remaining resources.
+
+    A later `down` or `up` needs this proof.
+    """
     deleted = None if forget_backups else record_after_delete(record)
     return replace(
         deleted or record.without_cluster(),
@@ -330,7 +333,7 @@ def _find_node_resources(
 ) -> tuple[list[str], CloudResources]:
     """Return the resources that are deleted with the nodes, and the resources that Kubernetes created.
 
-    Raises StateError if the cluster exists but has no state here.
+    Raises StateError if the cluster exists but its state is not found.
     """
     if (
         not force
@@ -358,7 +361,10 @@ def _find_node_resources(
 
 
 def _list_environment_machines(context: RunContext) -> list[str]:
-    """List the machines with an environment's name. sloth may have derived that name, so it does not prove whose they are."""
+    """List the machines that have the cluster name of the selected environment.
+
+    sloth may have derived that name, so the name does not prove who owns the machines.
+    """
     return context.resources([]) if context.loaded.environment.file else []
 
 

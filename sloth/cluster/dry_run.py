@@ -183,7 +183,7 @@ def _dry_run_managed(context: RunContext) -> tuple[Cluster, Cluster, UpPlan]:
 
 
 def _dry_run_batches(context: RunContext, request: Request) -> tuple[Cluster, Cluster, UpPlan]:
-    """Simulate the first batch of node changes, and return the cluster before and after it, and the plan for all batches."""
+    """Simulate the first batch of node changes. Returns the cluster before and after that batch, and the plan for all batches."""
     change = plan_change(context, request, Consent(yes=True))
     first, *later = change.turns
     cluster = replace(context.cluster(as_recorded=True), plan=first.plan)
@@ -238,7 +238,7 @@ def _describe_machines(machines: Iterable[Machine]) -> dict[str, Any]:
 def build_saved_plan(
     loaded: Loaded, *, revision: int, version: str, plan: UpPlan | None = None, world: MachineSnapshot | None = None
 ) -> SavedPlan:
-    """Build the contents of a plan file, which are the plan and the inputs that it depends on."""
+    """Build the contents of a plan file: the plan and the inputs on which the plan depends."""
     from sloth.artifacts.lock_file import lock_digest
     from sloth.cluster.plan_file import digest_build, mask_secrets, spec_digests
     from sloth.runtime.lock_file import lock_path

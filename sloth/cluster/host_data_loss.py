@@ -10,7 +10,7 @@ from sloth.runtime.context import RunContext
 
 
 def describe_node_data(record: Record, names: Collection[str]) -> str:
-    """Describe the data that the existing hosts among these nodes will lose, or return "" if there are no such hosts."""
+    """Describe the data that the named nodes will lose if they run on existing hosts, or return "" if none does."""
     hosts = ", ".join(lease.name for lease in record.leases if lease.name in names and not lease.ordinal)
     if not hosts:
         return ""
@@ -20,7 +20,10 @@ def describe_node_data(record: Record, names: Collection[str]) -> str:
 
 
 def announce_node_data(context: RunContext, names: Collection[str]) -> None:
-    """Report the data that existing hosts will lose. This is a note instead of a warning, because every removal causes it."""
+    """Report the data that existing hosts will lose.
+
+    The message is a note instead of a warning, because every removal of such a host loses this data.
+    """
     text = describe_node_data(context.record, names)
     if text:
         context.adapters.emit(Event(kind="note", title=text))

@@ -47,9 +47,10 @@ _MAX_SHOWN_DIFFERENCES = 12  # the maximum number of differences to show
 
 
 def refuse_unrecorded_nodes(context: RunContext) -> None:
-    """Raise StateError if Kubernetes has nodes that an imported state lacks, because `down` would miss them or their volumes.
+    """Raise StateError if Kubernetes has nodes that an imported state lacks.
 
-    Other differences do not matter to `down`, and an unreachable cluster can still be deleted.
+    `down` would miss those nodes or their volumes. Other differences do not matter to `down`, and an unreachable cluster can
+    still be deleted.
     """
     record = context.record
     if not is_unchecked_import(record):
@@ -106,7 +107,10 @@ def _probe_nodes(context: RunContext) -> Cluster | None:
 
 
 def _refuse_rejected_key(cluster: Cluster, view: View, ignored: Collection[str]) -> None:
-    """Raise StateError if nodes reject the state's SSH key. A refresh would not fix this, so it gets its own message."""
+    """Raise StateError if nodes reject the state's SSH key.
+
+    This error has its own message, because refreshing the state would not fix the key.
+    """
     holders = [name for name in list_key_holders(cluster) if cluster.record.node(name).was_reached]
     refusing = [
         name for name in holders if name not in ignored and view.fact(name).get(UNREACHABLE_CODE) == "connect/auth-refused"
@@ -169,7 +173,10 @@ def _require_current_state(options: Options, loaded: Loaded, record: Record, rep
 
 
 def _refuse_missing_machines(found: Comparison) -> None:
-    """Refuse to start the servers if that would also create a server, because its node may have been removed after the export."""
+    """Refuse to start the stopped machines if that would also create a missing machine.
+
+    The node of the missing machine may have been removed after the state was exported.
+    """
     if missing := [name for name in list_key_holders(found.cluster) if name not in found.machines]:
         lines = [
             f"No control-plane node responds, and {format_short_list(missing)} would be created, perhaps after its removal.",

@@ -40,7 +40,10 @@ _TIMEOUT_WITHOUT_CLOUD = 15  # MetalLB and similar controllers assign an address
 
 
 def await_ingress_balancer(context: RunContext, cluster: Cluster) -> KubernetesError | None:
-    """Wait for the load balancer's address, and return an error if the cloud refused to create it. Raises SlothError."""
+    """Wait for the load balancer's address, and return an error if the cloud refused to create the load balancer.
+
+    Raises SlothError.
+    """
     addons = [load_addon_for_spec(entry) for entry in list_ingress_with_balancer(cluster.spec) if entry.wait is not False]
     if not addons or cluster.silent_staying:  # the controller may be on the unreachable node
         return None

@@ -179,7 +179,7 @@ def _require_unused(context: RunContext, volume: Volume) -> None:
 
 @dataclass(frozen=True)
 class _MeasureVolumes:
-    """A phase that measures the volumes and rejects those that cannot be copied, while their pods are still running."""
+    """A phase that measures the volumes and rejects volumes that cannot be backed up, while their pods still run."""
 
     volumes: Sequence[Volume]
     missing: list[Volume] = field(default_factory=list)  # volumes whose directory no longer exists

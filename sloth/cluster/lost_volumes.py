@@ -1,4 +1,7 @@
-"""Finds the volumes that a change of nodes has lost, restores them where possible, and suggests commands for the rest."""
+"""Finds the volumes that were lost in a change of nodes, and restores the volumes where possible.
+
+Suggests commands for the volumes that were not restored.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ if TYPE_CHECKING:
 def recover_lost_volumes(context: RunContext, before: Record, runs: Sequence[Cluster]) -> LostVolumeReport:
     """Restore from backups the PVCs whose volumes this run has lost or has found to be lost.
 
-    `runs` contains the cluster as each batch of node changes left it.
+    `runs` contains the cluster after each batch of node changes.
     """
     last = runs[-1]
     kept = frozenset[str]().union(*(run.kept_volumes for run in runs))
@@ -110,7 +113,7 @@ class LostVolumeReport:
 def restore_lost_volumes(context: RunContext, lost: Sequence[Volume]) -> LostVolumeReport:
     """Restore the PVCs that are marked as lost, and match each lost volume with its backups.
 
-    Also warns about volume copies that are still waiting for their node.
+    Also warns about volume backups that still wait to be restored on their node.
     """
     earlier = {note.claim: note.as_volume() for note in list_lost_volumes(context.record)}
     results, errors = restore_lost_claims(context)

@@ -35,7 +35,7 @@ def render_summary(verb: str, cluster: str, lines: Sequence[str], *, ok: bool, t
 
 
 def plan_lines(data: UpPlan, warnings: Sequence[str] = ()) -> list[str]:
-    """Render the plan as the terminal shows it, in a code block that is followed by the warnings."""
+    """Render the plan's terminal output as a code block, followed by the warnings."""
     screen = StringIO()
     show_plan(data, Console(file=screen, color_system=None, force_terminal=False, highlight=False), up="")
     lines = make_printable(redact(screen.getvalue()), lines=True).splitlines()
@@ -96,7 +96,7 @@ def down_lines(data: dict[str, Any]) -> list[str]:
 
 
 def failure_lines(error: SlothError | ManyErrors, log_path: str = "") -> list[str]:
-    """Describe each error with its evidence and the suggested next command."""
+    """Render each error with its details and the suggested next command."""
     failures = list_individual_errors(error)
     lines: list[str] = []
     for each in failures[:_MAX_FAILURES]:

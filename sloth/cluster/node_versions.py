@@ -1,4 +1,7 @@
-"""Lets `up` run during an unfinished upgrade, by configuring each node for the version that it runs or will join with."""
+"""Selects each node's Kubernetes version, so that `up` can run during an unfinished upgrade.
+
+Each node is configured for the version that the node already runs or will join with.
+"""
 
 from __future__ import annotations
 

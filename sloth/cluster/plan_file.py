@@ -62,7 +62,10 @@ def save(path: Path, plan: SavedPlan) -> str:
 
 
 def load(path: Path, cluster: str) -> SavedPlan:
-    """Read the plan of this cluster. Raises UsageError if the file does not exist, ConfigError if it cannot be used."""
+    """Read the saved plan for `cluster`.
+
+    Raises UsageError if the file does not exist, and ConfigError if the file cannot be used.
+    """
     content = _read_plan_json(path, cluster)
     if content.get("kind") != KIND:
         raise _unreadable_plan_error(path, "not a plan of sloth")

@@ -85,7 +85,7 @@ def describe_edited_fields(plan: UpPlan) -> str:
 
 
 def describe_joining_hosts(plan: UpPlan) -> str:
-    """Describe what sloth will do to the existing hosts that join, or return "" if there are no such hosts."""
+    """Describe the changes that sloth will make to existing hosts that join, or return "" if there are no such hosts."""
     background = plan.background
     if not background.logins:
         return ""

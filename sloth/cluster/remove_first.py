@@ -13,7 +13,10 @@ from sloth.phases.nodes.remove import RemoveNodes
 
 
 def list_removal_phases(tools: Tools) -> list[Phase]:
-    """List the phases of a batch that only removes nodes. They create no machines, and the next batch updates the other nodes."""
+    """List the phases of a batch that only removes nodes.
+
+    The phases create no machines, and the next batch updates the other nodes.
+    """
     survey, *find_server = find_server_phases(tools)
     removal = RemoveNodes(tools.distribution, tools.login_for, tools.transfers)
     return [survey, _OnlyStayingMembers(), *find_server, _UpdateApiDnsName(), removal]
@@ -33,7 +36,7 @@ class _OnlyStayingMembers:
 
 @dataclass(frozen=True)
 class _UpdateApiDnsName:
-    """A phase that updates the API's DNS name, so that it does not point to an address that is about to be released."""
+    """A phase that updates the API's DNS name, so that the name does not point to an address that will be released."""
 
     title: str = Dns.title
 

@@ -43,7 +43,10 @@ def _control_plane_move_hint(record: Record) -> str:
 
 @dataclass(frozen=True)
 class RequireDirectRoute:
-    """A phase that refuses to replace an existing host that is reachable only through the mesh, because it could not rejoin."""
+    """A phase that refuses to replace an existing host that is reachable only through the mesh.
+
+    Such a host could not rejoin the cluster.
+    """
 
     names: Sequence[str]
     title: str = "Check the route to hosts"

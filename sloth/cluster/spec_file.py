@@ -15,7 +15,7 @@ DRAFT = "SLOTH_SPEC_DRAFT"  # the path of a JSON file that maps the spec's file 
 
 
 def read_draft_spec() -> dict[str, bytes]:
-    """Return the draft contents that `sloth ui` wants to plan with instead of the spec files.
+    """Return the unsaved spec contents that `sloth ui` passes to a plan in place of the spec files.
 
     Paths and the lock file are still resolved relative to the real files.
     """

@@ -1,4 +1,4 @@
-"""Raises the schema of the state, after which older releases of sloth refuse to work on the cluster."""
+"""Upgrades the schema version of the state, after which older releases of sloth refuse to work on the cluster."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ def describe_new_schema(record: Record) -> str:
 
 
 def with_schema_step(plan: UpPlan) -> UpPlan:
-    """Add the new schema as a change, so that a pipeline asks for approval even if the nodes stay as they are."""
+    """Add the schema upgrade to the plan as a change, so that a pipeline asks for approval even if no node changes."""
     return replace(plan, steps=[PlannedStep(phase=RaiseSchema.title, node="", title=_STEP, predicted=False), *plan.steps])
 
 
 @dataclass(frozen=True)
 class RaiseSchema:
-    """A phase that raises the state's schema.
+    """A phase that upgrades the state's schema version.
 
-    It runs before `up` configures a node, so that no older release can undo the work of an interrupted run.
+    The phase runs before `up` configures a node, so that no older release can undo the work of an interrupted run.
     """
 
     title: str = "Migrate the state"

@@ -1,7 +1,7 @@
-"""Implements `--target`, which runs the phases of `up` on selected nodes without changing the others.
+"""Implements `--target`, which runs the phases of `up` on selected nodes without changing the other nodes.
 
 Every node stays in the mesh and in Kubernetes, so no peer is lost, but the machines and setup stages of other nodes are left
-untouched. If that would be unsafe, the run is refused with an explanation.
+untouched. If skipping those nodes would be unsafe, the run is refused with an explanation.
 """
 
 from __future__ import annotations
@@ -175,7 +175,7 @@ class _SkipOtherNodes:
 
 
 def _explain_unfinished_node(lease: Lease, cluster: Cluster) -> str:
-    """Return the reason why a node outside the targets cannot be ignored, or "" if it can."""
+    """Return the reason why a node outside the targets cannot be ignored, or "" if the node can be ignored."""
     known = cluster.record.node(lease.name)
     if known.leaving:
         return "its removal is not finished"

@@ -40,7 +40,7 @@ _PARALLEL_PHASES = (
 
 @dataclass(frozen=True)
 class _TrackedPhase:
-    """Wraps a phase to record when it starts and which cluster it receives."""
+    """Wraps a phase to record that the phase has started, and which cluster the phase received."""
 
     inner: Phase
     begun: list[tuple[Phase, Cluster]] = field(compare=False)
@@ -86,7 +86,7 @@ def _find_newly_unreachable(failure: SlothError | ManyErrors, phase: Phase, clus
 
 
 def _has_autoscaler_added_nodes(start: Cluster, record: Record) -> bool:
-    """Return whether the autoscaler added nodes while this run had lent it the cluster's lock.
+    """Return whether the autoscaler added nodes while this run had lent the cluster's lock to the autoscaler.
 
     The run cannot be retried in that case, because its original plan would drop those nodes from the state.
     """

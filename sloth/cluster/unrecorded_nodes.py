@@ -1,6 +1,6 @@
 """Prevents `up` from disconnecting a node that was added from another copy of the state.
 
-If an earlier release added the node, the node itself is the only trace of that change.
+If an earlier release of sloth added the node, the node itself is the only trace of that change.
 """
 
 from __future__ import annotations

@@ -99,7 +99,10 @@ def register(app: typer.Typer) -> None:
 
 
 def _adapt_file_argument(values: dict[str, Any]) -> None:
-    """Treat the file argument as the spec unless it is a saved plan. The file name matters only if the content is ambiguous."""
+    """Treat the file argument as the spec, unless the file is a saved plan.
+
+    The file name matters only if the content is ambiguous.
+    """
     if (path := values["plan"]) is None:
         return
     from sloth.config.file_kind import find_file_kind

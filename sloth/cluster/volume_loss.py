@@ -1,4 +1,7 @@
-"""Determines which volumes a command would lose, so that it can refuse before any change or list them in its prompt."""
+"""Determines which volumes a command would lose.
+
+The command can then refuse to run before changing anything, or list the volumes in its prompt.
+"""
 
 from __future__ import annotations
 
@@ -104,7 +107,10 @@ class Loss:
 
 
 def refuse_data_loss(loss: Loss, *, late: bool = False, command: Sequence[str] = ()) -> None:
-    """Raise a KubernetesError that lists all losses if any needs `--allow-data-loss`, or if they were found too `late`."""
+    """Raise a KubernetesError that lists all data losses if any loss needs `--allow-data-loss`, or if `late` is true.
+
+    `late` means that the losses were found too late.
+    """
     addons = loss.addon_losses_needing_consent
     refuse_loss(loss.volumes, [*loss.obstacles, *describe_losses(addons)], late=late, copied=loss.copied, command=command)
     if needs_allow_data_loss(addons) or (late and addons):
@@ -112,7 +118,7 @@ def refuse_data_loss(loss: Loss, *, late: bool = False, command: Sequence[str] =
 
 
 def with_volume_moves(context: RunContext, loss: Loss, plans: Sequence[Plan]) -> Loss:
-    """Reclassify the lost volumes that can be migrated to other nodes during these plans as moving. Raises SlothError."""
+    """Mark the volumes that can be migrated to other nodes during `plans` as moving instead of lost. Raises SlothError."""
     if all(volume.gone or volume.is_stray for volume in loss.volumes):
         return loss
     from sloth.phases.volumes.migration.move_plan import PlanMoves  # slow to import
@@ -126,7 +132,10 @@ def with_volume_moves(context: RunContext, loss: Loss, plans: Sequence[Plan]) ->
 
 
 def include_leaving_hosts(context: RunContext, names: Collection[str]) -> None:
-    """Let a dry run query the existing hosts among these nodes, because no survey lists a host that has left the spec."""
+    """Let a dry run query the named nodes that run on existing hosts.
+
+    This is needed because a host that was removed from the spec no longer appears in any listing of machines.
+    """
     if context.rehearsal:
         context.rehearsal.existing.update(name for name in names if context.record.node(name).host)
 
@@ -206,11 +215,13 @@ def find_volume_loss(
     strays: bool = True,
     rebuilds: bool = True,
 ) -> Loss:
-    """Query the API for the volumes whose only data is on these nodes. An API failure is returned as part of the result.
+    """Query the API for the volumes whose only data is on the named nodes. An API failure is returned in the result.
 
-    For nodes that have not joined, a failure counts only with `unjoined`, which exists because a new node receives its kept
-    volumes before it joins. `disks` includes the volumes on pool disks, and `strays` searches the nodes for stray directories.
-    Without `rebuilds`, replicated volumes count like any other, because the caller does not have them rebuilt.
+    For nodes that have not joined, a failure counts only with `unjoined`. That option exists because a new node receives its kept
+    volumes before joining.
+
+    `disks` includes the volumes on pool disks. `strays` searches the nodes for stray directories, which hold data that no volume
+    uses. Without `rebuilds`, replicated volumes count like any other volume, because the caller does not rebuild replicas.
     """
     nodes = [context.record.node(name) for name in names]
     must_know = unjoined or any(node.joined for node in nodes)
@@ -234,12 +245,10 @@ def find_volume_loss(
 
 
 def require_known_loss(context: RunContext, names: Collection[str], *, allowed: bool) -> Loss:
-    """Find the volumes that these nodes would lose.
+    """Find the volumes that would be lost with the named nodes.
 
-    Raises KubernetesError if the API cannot list them, unless data loss is `allowed`.
-
-    It is not an error if the API is down because machines are stopped. `up` starts those machines, and the volume guard checks
-    again before the drain.
+    Raises KubernetesError if the API cannot list the volumes, unless data loss is `allowed`. No error is raised if the API is
+    down because machines are stopped. `up` starts those machines, and the volumes are checked again before the drain.
     """
     if not names:
         return Loss()

@@ -1,4 +1,7 @@
-"""Chooses the backup schedule of a spec. The default depends on other fields, so the schema cannot hold it."""
+"""Chooses the backup schedule of a spec.
+
+The default schedule depends on other fields, so the schema cannot define the default.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,10 @@ from sloth.model.backup_settings import CONTROL_PLANE_SCHEDULE, DEFAULT_SCHEDULE
 
 
 def choose_schedule(spec: Mapping[str, Any]) -> str:
-    """Return the cron line of the scheduled backups, or "" if there are none. `spec` is that part of a completed document."""
+    """Return the cron expression of the scheduled backups, or "" if no backups are scheduled.
+
+    `spec` is the `spec` section of a document whose defaults have been filled in.
+    """
     backup = spec["backup"]
     if "schedule" in backup:
         return "" if backup["schedule"] == NEVER else str(backup["schedule"])

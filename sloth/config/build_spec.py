@@ -1,4 +1,4 @@
-"""Converts a valid, completed spec to the frozen `ClusterSpec`, including camelCase names."""
+"""Converts a validated spec with its defaults to the frozen `ClusterSpec`, and translates the camelCase field names."""
 
 from __future__ import annotations
 

@@ -77,7 +77,10 @@ def check_spec(tree: Tree, files: Sequence[str], kept: Kept | None = None) -> Ch
 
 
 def build_unchecked_spec(tree: Tree) -> Checked:
-    """Complete and build a spec without checking it. Raises ValueError if it is of another kind or version."""
+    """Fill in a spec's defaults and build the spec without validation.
+
+    Raises ValueError if the spec has an unsupported `kind` or `apiVersion`.
+    """
     given = remove_null_keys(tree).plain()
     document = assemble_schema(_named_providers(given), _named_distributions(given), _named_addons(given))
     for name in ("apiVersion", "kind"):
@@ -139,7 +142,7 @@ def _named_providers(given: Any) -> tuple[str, ...]:
 
 
 def _named_distributions(given: Any) -> tuple[str, ...]:
-    """The spec's distribution if it is known, otherwise the default one."""
+    """Return the spec's distribution, or the default if the spec names none. The result is empty for an unknown name."""
     spec = given.get("spec") if isinstance(given, dict) else None
     kubernetes = spec.get("kubernetes") if isinstance(spec, dict) else None
     default = read_kubernetes_fields()["distribution"]["default"]

@@ -14,10 +14,11 @@ from sloth.model.spec import AddonSpec, ClusterSpec
 
 
 def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str, str] | None = None) -> ClusterSpec:
-    """The spec with the addons that are on by default and that it neither names nor replaces, and with installed versions.
+    """Add the default addons and the installed addon versions to the spec.
 
-    A cluster keeps the defaults that it was created with, and the versions that it has: a newer sloth installs and upgrades
-    nothing in it by itself, except its backups. `pinned`: versions of sloth.lock, for addons that are not installed yet.
+    A default addon is not added if the spec already names or replaces that addon. A cluster keeps its original default addons and
+    its installed versions, so a newer sloth installs and upgrades nothing on its own, except the cluster's backups. `pinned`
+    contains the versions from sloth.lock, for addons that are not installed yet.
     """
     if any(addon_spec.use for addon_spec in spec.addons):
         from sloth.applications.implied_settings import with_deployed_images, with_site_addons  # slow to import
@@ -45,7 +46,10 @@ def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str,
 
 
 def _kept(addon_spec: AddonSpec, installed: str) -> AddonSpec:
-    """With the installed version, unless the spec says one. That of an external addon is in the spec only."""
+    """Return the addon with its installed version, unless the spec sets a version.
+
+    The version of an external addon comes only from the spec.
+    """
     if addon_spec.external or addon_spec.version or not installed:
         return addon_spec
     return replace(addon_spec, version=installed, version_is_kept=True)

@@ -37,7 +37,10 @@ def format_edited_paths(paths: Sequence[str]) -> str:
 
 
 def digest_values_by_path(value: object, path: str, digest: Callable[[object], str]) -> Iterator[tuple[str, str]]:
-    """Yield each path with the digest of its value. An unnamed list item is keyed by its digest, so moving it is no edit."""
+    """Yield each path with the digest of its value.
+
+    An unnamed list item is keyed by its digest, so moving the item does not count as an edit.
+    """
     items = _children_by_path_segment(value)
     if items is None and isinstance(value, list):
         items = {f"[#{digest(item)}]": True for item in value}

@@ -1,7 +1,7 @@
 """Edits values in a spec file without changing comments, order, quotes and line endings.
 
-After an edit, the spec is loaded from the new text and must differ only in that value. Other cases are refused, with instructions
-for a manual edit.
+After an edit, the spec is loaded from the new text and must differ only in the edited value. Otherwise, the edit is refused with
+instructions for editing the file by hand.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ def _set_count(pool: str, count: int, document: YamlEditor) -> None:
 
 
 def ensure_pool_entry(document: YamlEditor, name: str) -> None:
-    """Give an environment's overlay an entry for a pool that it inherits, unless the file has one."""
+    """Add an entry for an inherited pool to an environment's overlay file, unless the file already has that entry."""
     spec = parse_spec_file(document.text.encode(), "").plain().get("spec")
     if not spec:
         document.put(("spec",), {"pools": [{"name": name}]})

@@ -56,7 +56,7 @@ def _resolve_path(tree: Any, steps: Sequence[str]) -> tuple[Path, Any]:
 
 
 def put_value(document: YamlEditor, steps: Sequence[str], value: Any) -> None:
-    """Set a value, and create the maps on its path. Raises ValueError."""
+    """Set the value at the path `steps`, creating any missing parent maps. Raises ValueError."""
     path, _ = _resolve_path(document.get(), steps)
     here, rest = document.get(*path), steps[len(path) :]
     for step in reversed(rest[1:]):

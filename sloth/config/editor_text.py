@@ -1,4 +1,4 @@
-"""Converts between a spec file's bytes and the plain text for an editor, which ignores encodings and line endings."""
+"""Converts between a spec file's bytes and plain text, so that an editor can ignore encodings and line endings."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def normalize_text(text: str) -> str:
 
 
 def encode_like_original(text: str, before: bytes) -> bytes:
-    """Return a text in the encoding of the file that it replaces. Unchanged lines keep their endings."""
+    """Encode `text` in the same encoding as `before`, the file's old content. Unchanged lines keep their line endings."""
     old_endings = _BREAK.findall(decode_file(before))
     counts = Counter(old_endings or ["\n"])
     *lines, rest = text.split("\n")

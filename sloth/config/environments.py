@@ -1,6 +1,6 @@
-"""Merges a spec's overlays, and gives an environment its own name and its own secrets.
+"""Merges a spec's overlays, and gives each environment its own cluster name and its own secrets.
 
-docs/decisions/0165-environments.md has the reasons.
+See docs/decisions/0165-environments.md for the reasons.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ _SOPS_FILE = re.compile(rb'^sops:|"sops":\s*\{', re.MULTILINE)
 
 
 def merge_overlays(trees: Sequence[Tree], keeps_cluster: Callable[[str, str, str], bool]) -> tuple[Tree, Environment]:
-    """Merge the files, and name the cluster of an overlay in sloth.d that sets no name. Raises SlothError.
+    """Merge the spec files, and derive a cluster name for an overlay in sloth.d that sets no name. Raises SlothError.
 
-    `keeps_cluster` gets the main cluster, the overlay's file and the derived name, and tells whether the overlay was applied
-    to the main cluster.
+    `keeps_cluster` receives the main cluster's name, the overlay's file and the derived name, and returns whether the overlay was
+    applied to the main cluster.
     """
     merged, environment = trees[0], Environment()
     folder = os.path.realpath(FilePath(merged.mark.file).parent / OVERLAY_FOLDER)

@@ -1,4 +1,4 @@
-"""Converts a valid `host` of the spec or of a pool to `HostSetup`."""
+"""Converts the validated `host` section of the spec or of a pool to a `HostSetup` object."""
 
 from __future__ import annotations
 

@@ -92,10 +92,11 @@ def load(
     home: FilePath | None = None,
     kept: Kept | None = None,
 ) -> Loaded:
-    """Load a spec with its overlays in the given order; `env` adds `sloth.d/ENV.yaml` next to the first file.
+    """Load a spec and its overlays in the given order. Raises a ConfigError that lists all problems.
 
-    `texts` = contents that replace those of files, by name. `home` = the spec's folder, if the files are a copy: folders
-    that nodes mount are there. `kept` = what the cluster has already. Raises ConfigError with all problems.
+    `env` adds the overlay `sloth.d/ENV.yaml` next to the first file. `texts` maps file names to contents that are used instead of
+    the files. If the files are a copy, `home` is the spec's original directory, which contains the directories that nodes mount.
+    `kept` describes the settings that the cluster already has.
     """
     from sloth.config.environments import merge_overlays, separate_secrets
     from sloth.config.host_paths import make_host_paths_absolute
@@ -152,15 +153,16 @@ def _locate_secret_files(loaded: Loaded, merged: Tree, folder: FilePath, reload:
 
 
 def list_spec_files(paths: Sequence[FilePath | str], env: str | None) -> list[str]:
-    """The files of a spec in the order in which they are merged. Raises ConfigError for an unknown `env`."""
+    """List a spec's files in the order in which they are merged. Raises ConfigError for an unknown `env`."""
     return [str(path) for path in paths] + ([_find_overlay_file(paths, env)] if env is not None else [])
 
 
 def load_recorded_spec(document: Mapping[str, Any], folder: FilePath | None = None) -> Loaded:
-    """Load the spec from a recorded document (`Loaded.raw`). Raises ConfigError if the document is no longer valid.
+    """Load the spec from a document in the state (`Loaded.raw`). Raises ConfigError if the document is no longer valid.
 
-    It was valid when it was recorded, so newer rules are not applied: they must not block access to a running cluster.
-    `folder` = that of its file on this machine, where the relative files of secrets are.
+    The document was valid when it was saved, so newer rules are not applied. Such rules must not block access to a running
+    cluster. `folder` is the directory of the spec file on this computer, against which relative paths of secret files are
+    resolved.
     """
     tree, _ = apply_renames(build_tree(document, Mark(_RECORD, 1, 1)))
     loaded = _load_recorded_tree(tree, _RECORD)

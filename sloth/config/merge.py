@@ -1,7 +1,7 @@
-"""Merges overlays.
+"""Merges an overlay file into a spec.
 
-Maps merge by key, pools and a map of addons by name, other lists replace, and `null` removes.
-A `null` in the first file means "not given".
+Maps are merged by key. Pools, and addons that are given as a map, are merged by name. Other lists replace the earlier list, and
+`null` removes a value. A `null` in the first file means "not given".
 """
 
 from __future__ import annotations

@@ -16,7 +16,7 @@ _LONGEST_SHOWN = 60  # characters of an offending value
 
 @dataclass(frozen=True, kw_only=True)
 class Finding:
-    """A problem with its path, and other paths that must be valid for it to apply."""
+    """A problem in the spec, with its path. The problem is reported only if the paths in `depends` are valid."""
 
     path: Path
     problem: ConfigError
@@ -25,7 +25,7 @@ class Finding:
 
 
 def format_value(value: Any) -> str:
-    """A value for messages: one line, shortened, without control characters."""
+    """Format a value for a message: on one line, shortened, and without control characters."""
     if isinstance(value, bool):
         text = str(value).lower()
     elif value is None:

@@ -35,7 +35,7 @@ class OldFieldUse:
 
     @property
     def expired(self) -> bool:
-        """Whether the field is refused. A removed field is refused at once, because its value would be ignored."""
+        """Return whether the old field is refused. A removed field is refused immediately, because its value would be ignored."""
         return not self.rename.new or parse_major_minor(__version__) >= parse_major_minor(get_removal_version(self.rename.since))
 
     @property

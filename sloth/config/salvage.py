@@ -1,6 +1,7 @@
-"""Completes an invalid spec, so that rules across fields can run and all problems are reported together.
+"""Patches an invalid spec in memory, so that the cross-field rules can run and all problems are reported together.
 
-Invalid parts are removed and missing ones replaced. Findings that depend on them are dropped (`overlaps_invalid_path`).
+Invalid parts are removed, and substitutes are used for missing parts. Findings that depend on those parts are dropped
+(`overlaps_invalid_path`).
 """
 
 from __future__ import annotations

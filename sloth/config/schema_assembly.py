@@ -43,7 +43,7 @@ def load_core_schema() -> Schema:
 
 @cache
 def read_kubernetes_fields() -> Mapping[str, Any]:
-    """Return the fields of `spec.kubernetes` that every distribution has. Callers share them, and must not change them."""
+    """Return the fields of `spec.kubernetes` that every distribution has. The result is shared and must not be changed."""
     fields: Schema = json.loads(_read_core_schema_text())["properties"]["spec"]["properties"]["kubernetes"]["properties"]
     return fields
 
@@ -185,7 +185,7 @@ def _add_distribution_fields(kubernetes: Schema, options: Mapping[str, Any], doc
 
 
 def _hoist_defs(options: Mapping[str, Any], document: Schema) -> Schema:
-    """A copy of a plugin's schema with its `$defs` moved to the root, where references expect them."""
+    """Return a copy of a plugin's schema, moving its `$defs` to the root of `document`, where references are resolved."""
     own: Schema = copy.deepcopy(dict(options))
     for name, definition in own.pop("$defs", {}).items():
         document["$defs"].setdefault(name, definition)

@@ -1,4 +1,7 @@
-"""Custom formats of the schema, such as `format: host`, for rules that a pattern cannot express. Plugins can use them too."""
+"""Defines custom JSON Schema formats, such as `format: host`, for rules that a pattern cannot express.
+
+Plugins can use these formats too.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,10 @@ def is_dns_name(text: str) -> bool:
 
 
 def extract_host_key(text: str) -> str:
-    """The public key (`ssh-ed25519 AAAA…`) or fingerprint (`SHA256:…`) in the output of an SSH tool; "" if there is none."""
+    """Extract the public key (`ssh-ed25519 AAAA…`) or fingerprint (`SHA256:…`) from the output of an SSH tool.
+
+    Returns "" if the output contains neither.
+    """
     found = _HOST_KEY.match(text.strip())
     return (found["fingerprint"] or found["key"]) if found else ""
 

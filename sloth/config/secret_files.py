@@ -1,4 +1,7 @@
-"""Resolves the relative files of secret references against the spec's directory. Addons' files are resolved when read."""
+"""Resolves relative file paths in secret references against the spec's directory.
+
+The paths of addons' files are resolved later, when the files are read.
+"""
 
 from __future__ import annotations
 

@@ -24,13 +24,16 @@ _DISABLE_LINE = re.compile(r"(?m)^    disable: .*\n")
 
 
 def list_cloud_addons(cloud: Cloud) -> list[Addon]:
-    """Return the cloud's addons for load balancers and volumes; none unless it has both."""
+    """Return the cloud's addons for load balancers and volumes, or an empty list if either addon does not exist."""
     names = [f"{cloud.name}-{kind}" for kind in (BALANCERS, VOLUMES)]
     return [load_addon(name) for name in names] if all(map(is_in_catalogue, names)) else []
 
 
 def list_addon_credentials(cloud: Cloud) -> list[Credential]:
-    """Return the cloud's credentials that its addons need as values; none if they use the role of their nodes."""
+    """Return the cloud credentials that the cloud's addons need as values.
+
+    The list is empty if the addons use the cloud role of their nodes instead.
+    """
     if _ROLE_POLICIES in cloud.kubernetes:
         return []
     names = {name for declared in list_cloud_addons(cloud) for name in declared.values["properties"]}

@@ -25,7 +25,7 @@ _NOTIFY_LINE = "notify: {url: {env: NOTIFY_URL}}  # ntfy, Slack or Discord hears
 
 @dataclass(frozen=True, kw_only=True)
 class Answers:
-    """What the user chose in `sloth init`."""
+    """The user's answers to the questions of `sloth init`."""
 
     provider: str
     fields: Mapping[str, str]  # of each pool at a cloud: size, location
@@ -84,7 +84,7 @@ def open_http_ports(text: str) -> str:
 
 
 def set_backup_location(text: str, location: str) -> str:
-    """Return a template whose nodes store their backups at that location."""
+    """Return the spec template `text` with `location` added as the backup location."""
     lines = f"  backup:  # every six hours\n    to: {format_yaml_line(location)}\n"
     if location.startswith("s3://"):
         lines += "    accessKey: {env: BACKUP_ACCESS_KEY}\n    secretKey: {env: BACKUP_SECRET_KEY}\n"

@@ -1,4 +1,4 @@
-"""Decides which findings of the rules are only warnings."""
+"""Decides which findings of the validation rules are reported as warnings instead of errors."""
 
 from __future__ import annotations
 
@@ -81,9 +81,9 @@ def _is_newer_kubelet(spec: ClusterSpec) -> bool:
 
 
 def _find_grandfathered_path(finding: Finding) -> Path:
-    """Return the path of the setting behind a finding whose rule is newer than some clusters, or () for other rules.
+    """Return the path of the setting that caused a finding, if the finding's rule is newer than some clusters.
 
-    Such older clusters must still be operated and deleted.
+    Returns () for other rules. Users must still be able to operate and delete clusters that are older than the rule.
     """
     if finding.problem.code in ("config/unsupported-image", "config/bypassed-ranges"):
         return finding.path

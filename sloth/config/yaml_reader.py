@@ -1,7 +1,7 @@
 """Parses a spec file into a tree with file positions, and refuses YAML features that a spec does not need.
 
-Refused are several documents, duplicate keys, merge keys, custom tags, alias bombs, and numbers that YAML 1.1 and 1.2 read
-differently, each with a ConfigError at its place.
+The parser refuses multiple documents, duplicate keys, merge keys, custom tags, alias bombs, and numbers that YAML 1.1 and 1.2
+read differently. Each raises a ConfigError with the position in the file.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class _LimitedLoader(yaml.SafeLoader):
     nodes = 0
 
     def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node | None:
-        """Compose one node. Raises ConfigError at a limit."""
+        """Compose one YAML node. Raises ConfigError if the document is nested too deeply or has too many nodes."""
         self.depth += 1
         self.nodes += 1
         if self.depth > MAX_DEPTH or self.nodes > MAX_NODES:

@@ -1,4 +1,4 @@
-"""YAML as a tree in which every value and key has its position. Standard library only."""
+"""Represents YAML as a tree that records the file position of every key and value. Uses only the standard library."""
 
 from __future__ import annotations
 
@@ -38,14 +38,14 @@ class Tree:
         return self.value
 
     def children(self) -> Iterator[tuple[str | int, Tree]]:
-        """Keys or indexes with their trees; empty for a scalar."""
+        """Yield each key or index with its subtree. A scalar has no children."""
         if isinstance(self.value, dict):
             yield from self.value.items()
         elif isinstance(self.value, list):
             yield from enumerate(self.value)
 
     def walk(self, path: Path = ()) -> Iterator[tuple[Path, Tree]]:
-        """Yield the tree and everything below it with paths, parents first."""
+        """Yield this tree and all its descendants with their paths, parents first."""
         yield path, self
         for name, child in self.children():
             yield from child.walk((*path, name))
@@ -80,7 +80,7 @@ class PositionIndex:
         return tree.key or tree.mark
 
     def text(self, path: Path) -> str:
-        """The plain scalar at `path` as written; "" if it is quoted or not a scalar."""
+        """Return the source text of the unquoted scalar at `path`, or "" if the value is quoted or is not a scalar."""
         return self.trees[path].text if path in self.trees else ""
 
 

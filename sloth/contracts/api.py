@@ -1,4 +1,4 @@
-"""Defines how phases access the Kubernetes API, which they reach through control-plane nodes as the cluster administrator."""
+"""Defines how phases access the Kubernetes API through control-plane nodes, as the cluster administrator."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _EXPIRY = "# The client certificate expires on "  # a kubeconfig's first line, w
 
 
 def with_expiry(kubeconfig: Secret, end: datetime) -> Secret:
-    """Return the kubeconfig with the last day of its certificate in a comment."""
+    """Return the kubeconfig with a comment that gives the expiry date of its certificate."""
     return Secret(f"{_EXPIRY}{end:%Y-%m-%d}\n{kubeconfig.reveal()}")
 
 
 def read_expiry(kubeconfig: Secret) -> str:
-    """Return the day in the comment of `with_expiry`, or "" if there is no such comment."""
+    """Return the expiry date from the comment that `with_expiry` added, or "" if there is no such comment."""
     line = kubeconfig.reveal().partition("\n")[0]
     return line.removeprefix(_EXPIRY) if line.startswith(_EXPIRY) else ""
 

@@ -93,7 +93,10 @@ def read_aws_file(variable: str) -> bytes:
 
 
 def read_region(profile: str) -> str:
-    """Return the profile's region, or "" if it sets none. The profile must be one for which `assume_role` returned a session."""
+    """Return the profile's region, or "" if the profile sets no region.
+
+    `assume_role` must already have returned a session for the profile.
+    """
     return _list_roles(profile)[0].get("region", "")
 
 

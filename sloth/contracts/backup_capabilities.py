@@ -26,14 +26,14 @@ class RollsBack(HasKubectl, Protocol):
     """
 
     def node_state(self, node: Node, cluster: Cluster) -> NodeState:
-        """Describe the data on this node that makes it a member of the cluster."""
+        """Describe the data that makes this node a member of the cluster."""
 
 
 @runtime_checkable
 class HasApiServerProgram(Protocol):
     """A distribution whose control-plane nodes have a kube-apiserver binary that can run standalone.
 
-    Reading the objects in a backup requires this binary, so sloth uploads it for other distributions.
+    Reading the objects in a backup requires this binary, so sloth uploads the binary for other distributions.
     """
 
     def scratch_api_server(self) -> tuple[str, str]:
@@ -48,7 +48,7 @@ class SealsSecretKeys(Protocol):
     """A distribution that stores the Secret encryption keys in etcd, encrypted with one of the files in the backup."""
 
     def unseal_encryption(self, read_file: Callable[[str], bytes], read_values: Callable[[str], Sequence[bytes]]) -> bytes:
-        """Return a backup's EncryptionConfiguration, or b"" if it has none. `read_values` takes an etcd key prefix."""
+        """Return a backup's EncryptionConfiguration, or b"" if the backup has none. `read_values` takes an etcd key prefix."""
 
 
 def require_backups(distribution: Distribution) -> Saves:

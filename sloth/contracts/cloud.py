@@ -144,7 +144,7 @@ class Cloud(CloudSpec):
         return self._data("tagless.json")
 
     def image_names(self, wanted: Wanted, sizes: Mapping[str, Size], *, every: bool = False) -> dict[str, str]:
-        """Map the catalogue key of each wanted image and architecture to the cloud's name for that image.
+        """Map the catalogue key of each requested image and architecture to the cloud's name for that image.
 
         With `every`, the other images in `images.json` are included too.
         """

@@ -113,9 +113,9 @@ class CloudSpec(Provider):
         return bool(self.options(spec).get("existing")) and not self.filters_private_network
 
     def balancer_subnet(self, spec: ClusterSpec) -> str:
-        """Return the load balancers' subnet, which may reach NodePorts although the nodes filter the rest of an existing network.
+        """Return the subnet of the load balancers, or "" if there is no such subnet.
 
-        Returns "" if there is no such subnet.
+        This subnet may reach NodePorts, although the nodes filter traffic from the rest of an existing network.
         """
         return ""
 

@@ -63,9 +63,9 @@ def log_in(
 ) -> dict[str, Secret | str]:
     """Return the environment variables that log the Pulumi plugin in with a single login method.
 
-    Inherited variables that the plugin must not see are set to "". The spec's options select the method, or else the environment
-    does. With `optional`, the plugin finds credentials itself if neither selects a method. Raises a CredentialsError that lists
-    all missing credentials.
+    Inherited variables that the plugin must not see are set to "". The spec's options select the method. If the options select no
+    method, the environment selects the method. With `optional`, the plugin finds credentials itself if no method is selected.
+    Raises a CredentialsError that lists all missing credentials.
     """
     ways = _choose_login_methods(credentials, options)
     if optional and len(ways) > 1 and not list_login_options(credentials, options):

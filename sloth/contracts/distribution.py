@@ -47,7 +47,7 @@ class Distribution(ABC):
         """
 
     def release(self, asked: str) -> str:
-        """Resolve a version that is not in `versions` to an exact version, or return "" if it cannot be installed."""
+        """Resolve a version that is not in `versions` to an exact version, or return "" if the version cannot be installed."""
         return ""
 
     @abstractmethod

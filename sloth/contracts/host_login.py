@@ -44,7 +44,7 @@ def key_fields(options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def trusted_host_keys(options: Mapping[str, Any], address: str, port: int, expected: str) -> tuple[str, ...]:
-    """Return the expected host key if it is set, or else the host's keys from the file in the `knownHosts` option."""
+    """Return the `expected` host key if given, or else the host's keys from the file in the `knownHosts` option."""
     if expected:
         return (expected,)
     file = Path(options.get("knownHosts") or _KNOWN_HOSTS).expanduser()

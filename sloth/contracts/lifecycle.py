@@ -33,7 +33,7 @@ class ChoosesEtcd(Protocol):
     """
 
     def move_etcd(self, node: Node, cluster: Cluster, version: str) -> Sequence[Step]:
-        """Restart this node's etcd member with a version from the artifacts on the node, and wait until it is healthy."""
+        """Restart this node's etcd member with a version from the node's artifacts, and wait until the member is healthy."""
 
 
 @runtime_checkable
@@ -95,7 +95,7 @@ class ScalesDns(Protocol):
     """A distribution that can scale up a new cluster's DNS Deployment early, before `Distribution.settle` runs."""
 
     def scale_dns(self, server: Node, cluster: Cluster) -> Script[None]:
-        """Add the DNS replicas that `settle` would add, without waiting for them."""
+        """Add the DNS replicas that `Distribution.settle` would add, without waiting for the replicas."""
 
 
 @runtime_checkable
@@ -131,7 +131,10 @@ class BringsComponents(Protocol):
     """A distribution that owns some workloads in kube-system and upgrades them along with Kubernetes."""
 
     def components(self, version: str) -> Mapping[str, Sequence[str]]:
-        """Map each of these Deployments and DaemonSets to its image versions in a release. The list is empty if unknown."""
+        """Map each Deployment and DaemonSet that the distribution owns to its image versions in the given release.
+
+        A list of versions is empty if the versions are unknown.
+        """
 
 
 @runtime_checkable
@@ -194,7 +197,7 @@ class KeepsSecretKeys(Protocol):
     """A distribution whose backups include a file with the Secret encryption keys. Requires `EncryptsSecrets` and `Restores`."""
 
     def encryption_file(self) -> str:
-        """Return the path of the file with the encryption keys. It must be one of `backup_paths`."""
+        """Return the path of the file with the encryption keys. The path must be listed in `backup_paths`."""
 
     def read_encryption(self, text: str) -> Encryption:
         """Parse the encryption file. Raises ValueError, KeyError or TypeError if this distribution did not write the content."""
@@ -268,7 +271,7 @@ class WaitsForApi(Protocol):
     """
 
     def prepare_without_api(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        """Return the `prepare` steps for a joined node, without restarting Kubernetes or waiting for it."""
+        """Return the `prepare` steps for a joined node, omitting the steps that restart Kubernetes or wait for Kubernetes."""
 
 
 @runtime_checkable

@@ -179,9 +179,9 @@ class Managed(Distribution):
 
 
 class Service(Protocol):
-    """The interface through which phases operate a cluster at a managed service. The core implements it.
+    """The interface through which phases operate a cluster at a managed service.
 
-    Every method can raise MachinesError or CredentialsError.
+    sloth's core implements this interface. Every method can raise MachinesError or CredentialsError.
     """
 
     def survey(self) -> Seen:
@@ -221,4 +221,4 @@ class Service(Protocol):
         """Describe every resource that `destroy` would delete."""
 
     def destroy(self, keep: Collection[str]) -> Sequence[str]:
-        """Delete the cluster and its resources, except the disks whose IDs are in `keep`, and describe what remains."""
+        """Delete the cluster and its resources, except the disks whose IDs are in `keep`. Describe the remaining resources."""

@@ -1,4 +1,4 @@
-"""Helpers that the plugins of managed services share."""
+"""Provides the spec checks and value conversions that the plugins of managed services share."""
 
 from __future__ import annotations
 

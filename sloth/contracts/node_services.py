@@ -39,4 +39,4 @@ class RefreshesWorkers(Protocol):
     """A distribution whose workers fetch their settings from the control plane at startup."""
 
     def refresh_worker(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        """Return the steps that make a running worker load the current settings, or no steps if it is up to date."""
+        """Return the steps that make a running worker load the current settings, or no steps if the worker is up to date."""

@@ -1,4 +1,4 @@
-"""Defines the interfaces with which sloth checks who owns a cloud resource, and what is lost with it, before a deletion.
+"""Defines the interfaces with which sloth checks, before deleting a cloud resource, its owner and any data loss.
 
 sloth's core implements these protocols for clouds and managed services.
 """
@@ -15,10 +15,16 @@ from sloth.model.ownership import Deletion, Owners
 
 @runtime_checkable
 class KnowsOwners(Protocol):
-    """An optional interface for `Machines` and `Service` that deletes only with proof of ownership and reports what it keeps."""
+    """An optional interface for `Machines` and `Service` that deletes only resources that the cluster provably owns.
+
+    The interface also reports the resources that are kept.
+    """
 
     def expect(self, deletion: Deletion) -> None:
-        """Decide ownership in later calls with `deletion`, which holds what `sloth down` learned from the cluster and user."""
+        """Set the information that later calls use to decide which resources the cluster owns.
+
+        `deletion` holds the information that `sloth down` has collected from the cluster and from the user.
+        """
 
     def owners(self) -> Owners:
         """Group the existing resources by owner. Raises SlothError."""

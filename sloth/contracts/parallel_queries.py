@@ -14,7 +14,7 @@ WIDTH = 16  # the maximum number of concurrent queries
 
 
 def one(absent: str, question: Callable[..., Any], **about: Any) -> Any:
-    """Run a single query, and return None if it fails with a message that matches the regular expression `absent`.
+    """Run a single query, and return None if the query's error message matches the regular expression `absent`.
 
     Any other error is raised.
     """

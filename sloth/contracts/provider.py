@@ -59,10 +59,10 @@ class Balancer(Protocol):
 
 @runtime_checkable
 class Balanced(Protocol):
-    """An optional companion to `Balancer` that looks up the load balancer without creating it."""
+    """An optional addition to `Balancer` that looks up the load balancer without creating a load balancer."""
 
     def balanced(self) -> str:
-        """Return the load balancer's `host:port`, or "" if it does not exist or `preview` has not seen it."""
+        """Return the load balancer's `host:port`, or "" if the load balancer does not exist or `preview` has not found it."""
 
 
 @runtime_checkable
@@ -142,10 +142,10 @@ class RecallsHosts(Protocol):
 
 @runtime_checkable
 class ChecksSurvey(Protocol):
-    """An optional interface for `Machines` whose `survey` method can miss a machine, for example if its tags were removed."""
+    """An optional interface for `Machines` whose `survey` method can miss a machine, such as a machine without its tags."""
 
     def refuse_unlisted(self) -> None:
-        """Verify that the known nodes that `survey` does not list really have no machine any more. Raises MachinesError."""
+        """Verify that each known node that is missing from `survey` really has no machine any more. Raises MachinesError."""
 
 
 @runtime_checkable
@@ -197,7 +197,10 @@ class Provider(ABC):
 
 @runtime_checkable
 class MakesMachines(Protocol):
-    """A provider that creates its own machines. Pulumi creates them for all other providers (see `sloth.contracts.cloud`)."""
+    """A provider that creates its own machines.
+
+    Pulumi creates the machines of all other providers (see `sloth.contracts.cloud`).
+    """
 
     def machines(self, spec: ClusterSpec, emit: Emit, delivery: Delivery) -> Machines:
         """Return the object that manages the cluster's machines at this provider.
@@ -211,12 +214,12 @@ class WorksAhead(Protocol):
     """An optional interface for providers that can do part of their setup while sloth is still building artifacts from source."""
 
     def work_ahead(self) -> None:
-        """Do the part of the provider's setup that needs no artifacts, unless it is already done. Raises MachinesError."""
+        """Do the part of the provider's setup that needs no artifacts, unless that part is done. Raises MachinesError."""
 
 
 @runtime_checkable
 class NeedsEngine(Protocol):
-    """An optional companion to `MakesMachines` for providers that need local software, such as Docker, of a supported kind."""
+    """An optional addition to `MakesMachines` for providers that need supported local software, such as Docker."""
 
     def engine_problem(self) -> SlothError | None:
         """Return an error if the installed software cannot work, without changing anything.

@@ -66,7 +66,7 @@ def require_present(ref: Mapping[str, Any]) -> None:
 def next_to_spec(ref: Mapping[str, Any], folder: Path, warn: Callable[[str], None]) -> Mapping[str, Any]:
     """Resolve the relative path in a `file` or `sops` reference against `folder`, the directory of the spec.
 
-    If the file exists only in the current directory, it is still read from there.
+    A file that exists only in the current directory is still read from the current directory.
     """
     ((kind, source),) = ref.items()
     if kind not in ("file", "sops") or source.startswith(("/", "~")):

@@ -1,4 +1,4 @@
-"""Defines the interface that the core uses for machines whose disks can grow."""
+"""Defines the interface through which sloth reads the current sizes of machines whose disks can grow."""
 
 from __future__ import annotations
 

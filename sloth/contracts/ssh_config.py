@@ -62,7 +62,7 @@ class HostConfig:
 
     @property
     def address(self) -> str:
-        """Return the hostname to connect to. If it differs from `name` only in case, the spelling of `name` is kept."""
+        """Return the hostname to connect to. If the hostname differs from `name` only in case, `name` is returned."""
         found = self.settings["hostname"][0]
         return self.name if found.lower() == self.name.lower() else found
 

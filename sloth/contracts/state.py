@@ -20,7 +20,7 @@ class State(Protocol):
         """
 
     def save(self, record: Record) -> Record:
-        """Save the state atomically if its revision is still current, and return it with the next revision number."""
+        """Save the state atomically if its revision is still current, and return the state with the next revision number."""
 
     def lock(self, verb: str) -> None:
         """Acquire the lock for this process, or raise a StateError that reports the lock's owner, host, PID and age."""
@@ -46,7 +46,7 @@ class ChangeGuard(Protocol):
 
     @property
     def state(self) -> State:
-        """Return the state backend that a run must save through when it changes the cluster."""
+        """Return the state backend that a run must use for saving when the run changes the cluster."""
 
     def check(self) -> None:
         """Stop the run if the nodes have reported a newer state than the local one, or an active run on another computer."""
@@ -59,7 +59,7 @@ class ChangeGuard(Protocol):
 
 
 class LockLender(Protocol):
-    """Temporarily hands the cluster's lock to the autoscaler, so that it can add nodes while this run waits for pods."""
+    """Temporarily hands the cluster's lock to the autoscaler, which can then add nodes while this run waits for pods."""
 
     prepare: Callable[[], None]  # called before the lock is handed over, to save what the autoscaler needs to know
 
@@ -68,9 +68,9 @@ class LockLender(Protocol):
         """Return the newest state, which includes the nodes that the autoscaler has added."""
 
     def lend_while_waiting(self, client: Any, say: Callable[[str], None]) -> AbstractContextManager[None]:
-        """Hand the lock to the autoscaler if a pod fits on no node during the `with` block, and take it back afterwards.
+        """Lend the lock to the autoscaler if a pod fits on no node during the `with` block. Raises SlothError.
 
-        Raises SlothError.
+        The lock is taken back afterwards.
         """
 
 
@@ -118,11 +118,11 @@ class StoredState(State, History, Protocol):
 
     @property
     def exists(self) -> bool:
-        """Return whether the cluster has a stored state, even a damaged one, or a pointer to the location it was moved to."""
+        """Return whether the cluster has a stored state, even a damaged state, or a pointer to the state's new location."""
 
     @property
     def deleted(self) -> bool:
-        """Whether the cluster was deleted and only its backup keys remain."""
+        """Return whether the cluster was deleted and only its backup keys remain."""
 
     @property
     def is_in_use(self) -> bool:

@@ -30,7 +30,7 @@ class Misconfigured(Exception):
 
 
 def address() -> str:
-    """Return the address of the Vault agent if it is set, or else the address of the server. Raises Misconfigured."""
+    """Return the Vault agent's address if configured, or else the Vault server's address. Raises Misconfigured."""
     name = "AGENT_ADDR" if _get_env_setting("AGENT_ADDR") else "ADDR"
     found = _get_env_setting(name).rstrip("/")
     if found.startswith("unix://") or is_url_allowed(found):
@@ -40,7 +40,10 @@ def address() -> str:
 
 
 def token() -> Secret | None:
-    """Return the user's Vault token, or None if there is none, since an agent may add its own token. Raises Misconfigured."""
+    """Return the user's Vault token, or None if the user has no token. Raises Misconfigured.
+
+    A missing token is not an error, because a Vault agent may add its own token.
+    """
     found = _get_env_setting("TOKEN").strip()
     if not found:
         files = [_get_env_setting("CONFIG_PATH")] if _get_env_setting("CONFIG_PATH") else ["~/.bao", "~/.vault"]

@@ -1,6 +1,7 @@
-"""The defaults and checks of an API server that the demo's controllers rely on.
+"""Applies the defaults and validation of a Kubernetes API server on which the demo's controllers rely.
 
-From kubernetes/kubernetes, pkg/apis/{apps,batch,core}/v1/defaults.go and pkg/apis/apps/validation: the mistakes that people make.
+The validation covers common mistakes. Source: kubernetes/kubernetes, pkg/apis/{apps,batch,core}/v1/defaults.go and
+pkg/apis/apps/validation.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _DEFAULTS: dict[str, Object] = {
 
 
 def default_and_validate(item: Object, before: Object | None) -> Object:
-    """Return the object with its defaults. Raises Refused (422)."""
+    """Validate a Kubernetes object, and return the object with its defaults filled in. Raises Refused (422)."""
     kind, name = item["kind"], item["metadata"]["name"]
     if kind == "Secret" and isinstance(plain := item.get("stringData"), dict):
         encoded = {key: base64.b64encode(str(value).encode()).decode() for key, value in plain.items()}

@@ -1,4 +1,4 @@
-"""The demo's application, which is rendered from the same template as the applications of a spec."""
+"""Builds the demo's application from the same template as the applications in a spec."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ ENTRY = AddonSpec(name=NAME, use=APP, namespace=NAME, values=_VALUES)
 
 
 class Deploy(NamedTuple):
-    """One deploy of the demo's past. `age` is in seconds."""
+    """A past deployment of the demo's application. `age` is in seconds."""
 
     age: int
     version: str
@@ -99,7 +99,7 @@ def _build_journal_configmap(journal: Journal) -> Object:
 
 
 def _build_revision_configmap(number: int, note: Note) -> Object:
-    """Return a stored revision without its objects, which only a rollback would read."""
+    """Build the ConfigMap that stores a revision. The revision's objects are omitted, because only a rollback reads them."""
     label, _, value = selector(ApplySet(get_apply_set_name(NAME), SET_NAMESPACE)).partition("=")
     meta = {"labels": {label: value, "sloth.dev/apply": str(number)}}
     return annotate_with_summary(

@@ -1,4 +1,4 @@
-"""The self-signed certificates of the demo's API servers and of its application."""
+"""Creates the self-signed certificates of the demo's API servers and of the demo's application."""
 
 from __future__ import annotations
 

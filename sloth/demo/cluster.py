@@ -122,7 +122,7 @@ class Cluster(State):
         self.add(event)
 
     def describe_condition(self, item: Object, kind: str, holds: bool, reason: str = "", message: str = "") -> Object:
-        """A condition for the status of `item`. Its time is that of the last transition."""
+        """Build a status condition for `item`, keeping the previous transition time if the status has not changed."""
         new = {"type": kind, "status": str(holds), **({"reason": reason, "message": message} if reason else {})}
         old = get_condition(item, kind)
         return {**new, "lastTransitionTime": old["lastTransitionTime"] if old.get("status") == str(holds) else self.stamp}
@@ -149,7 +149,8 @@ class Cluster(State):
     def delete(self, resource: Resource, namespace: str, name: str, options: Object) -> Object:
         """Delete an object. Raises Refused.
 
-        A pod on a node is only marked, and its kubelet ends it (kubernetes.io, "Pod Lifecycle").
+        A pod on a node is only marked for deletion, and the simulated kubelet then terminates the pod (kubernetes.io, "Pod
+        Lifecycle").
         """
         item = super().delete(resource, namespace, name, {**options, "dryRun": ["All"]})
         if options.get("dryRun"):

@@ -28,7 +28,7 @@ def sync_replica_set(cluster: Cluster, replica_set: Object) -> None:
 
 
 def sync_deployment(cluster: Cluster, deployment: Object) -> None:
-    """Take one step of the rollout."""
+    """Advance a Deployment's rollout by one step."""
     spec, owned = deployment["spec"], sorted(cluster.find_children(deployment, "ReplicaSet"), key=_get_revision)
     name = f"{deployment['metadata']['name']}-{digest(spec['template'])}"
     new = next((each for each in owned if each["metadata"]["name"] == name), None)

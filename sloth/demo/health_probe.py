@@ -107,7 +107,7 @@ def _count_ready_replicas(item: Object) -> int:
 
 
 def _observe_application(objects: Sequence[Object], now: datetime) -> Observation:
-    """Return the application's simulated state. The site responds as long as one of its pods is ready."""
+    """Return the application's simulated state. The website responds as long as one of the application's pods is ready."""
     pods = [item for item in objects if item["kind"] == "Pod"]
     workloads = {identify_workload(item): item for item in objects if item["kind"] != "Pod"}
     deployments = {about: item for about, item in workloads.items() if about.kind == "Deployment"}

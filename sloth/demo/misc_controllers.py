@@ -1,6 +1,6 @@
-"""Simulates the small controllers: endpoints, disruption budgets, volumes, CRDs and the shop's operator.
+"""Simulates the small controllers: endpoints, disruption budgets, volumes, CRDs and the demo shop's operator.
 
-What each writes is in the API reference of its kind (kubernetes.io/docs/reference/kubernetes-api).
+The API reference of each kind describes the fields that its controller writes (kubernetes.io/docs/reference/kubernetes-api).
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def sync_disruption_budget(cluster: Cluster, budget: Object) -> None:
 
 
 def sync_claim(cluster: Cluster, claim: Object) -> None:
-    """Provision a volume and bind it."""
+    """Provision a volume for an unbound PVC, and bind the PVC to the volume."""
     spec, meta = claim["spec"], claim["metadata"]
     if spec.get("volumeName"):
         return

@@ -22,7 +22,7 @@ class DemoRecord:
     backups: list[Object] = field(default_factory=list)
 
     def add_backup(self, at: float, keys: int) -> Object:
-        """Record a backup, and return it."""
+        """Record a simulated backup, and return the backup's entry."""
         taken = datetime.fromtimestamp(at, UTC)
         backup = {
             "name": f"demo-{taken:%Y%m%d-%H%M%S}",

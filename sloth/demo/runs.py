@@ -1,6 +1,7 @@
-"""`python -m sloth.demo.runs WORDS…`: the demo's stand-in for `upgrade`, `backup` and `certs rotate`.
+"""Simulates the commands `upgrade`, `backup` and `certs rotate` for the demo, as `python -m sloth.demo.runs WORDS…`.
 
-It prints the events and the result of the command line. Drains are sloth's own, on the simulated cluster; other steps only wait.
+The module prints the events and the result that the real command would print. Drains run sloth's real code on the simulated
+cluster, and all other steps only wait.
 """
 
 from __future__ import annotations

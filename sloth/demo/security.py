@@ -1,4 +1,7 @@
-"""Simulates how the demo's nodes and Pod Security admission respond to a security scan. The real rules judge the responses."""
+"""Simulates how the demo's nodes and Pod Security admission respond to a security scan.
+
+sloth's real scan rules evaluate the responses.
+"""
 
 from __future__ import annotations
 

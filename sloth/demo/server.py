@@ -1,4 +1,4 @@
-"""The demo's API server: the fake API server, extended with controllers and simulated streams."""
+"""Provides the demo's Kubernetes API server, which extends the fake API server with controllers and pod streams."""
 
 from __future__ import annotations
 

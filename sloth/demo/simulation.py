@@ -1,4 +1,4 @@
-"""Runs the controllers: first through the cluster's past, then in real time."""
+"""Runs the demo's simulated controllers, first to generate the cluster's history and then in real time."""
 
 from __future__ import annotations
 

@@ -61,7 +61,10 @@ def render_samples(file: str, ages: range, namespace: str, pods: list[Object], c
 
 
 def _render_traffic_sample(services: list[str], at: float, age: int) -> str:
-    """Return one node's share of a daily wave of requests, with slow and failed ones about half an hour ago."""
+    """Render one node's share of the simulated requests, whose rate follows a daily cycle.
+
+    The samples from about half an hour ago include slow and failed requests.
+    """
     noise, is_failing = random.Random(at // 300).uniform(0.9, 1.1), 1500 <= age < 2100  # noqa: S311
     requests = (30 + 12 * math.sin(2 * math.pi * at / DAY)) * noise
     failed, milliseconds = requests * 0.08 * is_failing, requests * (190 if is_failing else 45) * noise

@@ -23,10 +23,10 @@ def load_provider(name: str, options: Mapping[str, Any]) -> Callable[[], Any]:
 
 @cache
 def _tolerate_emoji_labels() -> None:
-    """Let octoDNS keep a label as it is where IDNA 2008 forbids it, such as `xn--ls8h`.
+    """Patch octoDNS to leave a DNS label undecoded if IDNA 2008 forbids the label, such as `xn--ls8h`.
 
-    It decodes every name of a zone for its logs, and fails on these. Leaving the records out would delete them at providers
-    that write whole zones.
+    octoDNS decodes every name in a zone for its logs, and fails on such labels. Omitting those records would delete them at
+    providers that write whole zones.
     """
     idna: Any = import_module("octodns.idna")
     decode = getattr(idna, "decode", str)

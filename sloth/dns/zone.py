@@ -1,7 +1,8 @@
 """Publishes the API's DNS name through octoDNS, in a zone that also has other people's records.
 
-octoDNS makes a whole zone what it is told. So it is told the zone as it is with our records replaced, which is right also for
-providers that write all of it at once, and only changes of our two names are applied.
+octoDNS makes a whole zone match the records that it is given. sloth therefore passes the existing zone with only sloth's records
+replaced, which is also correct for providers that write the whole zone at once. Only the changes to sloth's two names are
+applied.
 """
 
 from __future__ import annotations
@@ -129,7 +130,7 @@ class OctoDns:
         return zone
 
     def _read(self, provider: Any, plan: NamePlan) -> Any:
-        """The zone with all records; None if it does not exist."""
+        """Read the zone with all its records, or return None if the zone does not exist."""
         from octodns.zone import Zone
 
         # It writes single records, so it need not parse the others, and fails on some: a LOC without precisions.
@@ -169,7 +170,7 @@ def _list_wanted_entries(plan: NamePlan) -> list[Entry]:
 
 
 def _get_settings_to_keep(record: Any) -> dict[str, Any]:
-    """Return what others have set on a record at its service, such as a comment."""
+    """Return the settings that other people have added to a record at the DNS service, such as a comment."""
     settings = dict(record.octodns)
     if "cloudflare" in settings:  # its proxy does not pass the API's port, and the spec declares the TTL
         settings["cloudflare"] = {

@@ -1,4 +1,7 @@
-"""Handles the `Api` requests of phases. A run opens a Kubernetes API session on the first request and then reuses it."""
+"""Executes the phases' Kubernetes API (`Api`) requests.
+
+A run opens an API session on the first request, and then reuses the session.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +94,7 @@ class ApiRequests:
                 emit(Event(kind="script-finished", phase=phase, node=order.node, changed=changed, ok=ok))
 
     def _warn(self, order: Api, phase: str, emit: Callable[[Event], None], text: str) -> None:
-        """Show each API server warning only once, because the dry run of an object and the real write both return it."""
+        """Show each API server warning only once, because an object's dry run and its real write return the same warning."""
         if text not in self._warned:
             self._warned.add(text)
             emit(Event(kind="warning", phase=phase, title=f"the API server warns ({order.title}): {quote_output(text)}"))

@@ -430,7 +430,8 @@ class RehearsalService:
     def apply(self, plan: ManagedPlan, going: Collection[str]) -> Sequence[str]:
         """Record the changes that the plan would make at the managed service, and return the names of the changed resources.
 
-        Each preview starts from the real cluster and so includes the changes of earlier previews, which it replaces.
+        The new preview replaces earlier previews. Each preview starts from the real cluster, and so already includes the earlier
+        changes.
         """
         self._rehearsal.machines[:] = self.preview(plan, going)
         return [change.name for change in self._rehearsal.machines if change.action != "keep"]

@@ -18,7 +18,7 @@ class DryRunState:
         return self._real.load()
 
     def save(self, record: Record) -> Record:
-        """Return the state with the next revision number, as a real save would, without writing it."""
+        """Return the state with the next revision number, as a real save would, but write nothing."""
         return replace(record, revision=record.revision + 1)
 
     def lock(self, verb: str) -> None:

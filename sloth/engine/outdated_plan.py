@@ -1,4 +1,4 @@
-"""Detects whether a saved plan is outdated, by comparing it with the current spec, state, machines and a fresh plan."""
+"""Detects whether a saved plan is outdated, by comparison with the current spec, state, machines and a fresh plan."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ def list_plan_differences(then: Mapping[str, Any], now: Mapping[str, Any]) -> li
 
 
 def list_changed_addons(then: Sequence[Addon], now: Sequence[Addon], external: Collection[str]) -> list[str]:
-    """List the addon changes that differ from what the saved plan showed.
+    """List the differences between the addon changes in the saved plan (`then`) and in the fresh plan (`now`).
 
     `external` lists the addons whose sources are not covered by the spec's digests.
     """

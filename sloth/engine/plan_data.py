@@ -69,7 +69,10 @@ def add_deferred_removals(
     plan: UpPlan,
     nodes: Plan,
 ) -> UpPlan:
-    """Record in the plan which nodes are removed only after the new nodes are Ready. The dry run stored them in `nodes`."""
+    """Record in the plan which nodes are removed only after the new nodes are Ready.
+
+    `nodes` is the node plan in which the dry run has stored those removals.
+    """
     later = nodes.later
     if not later:
         return plan

@@ -307,7 +307,7 @@ class Kept:
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
         """Run the steps, and repeat the batch once if the connection is lost.
 
-        Repeating is safe because every step checks the node before changing it.
+        Repeating is safe because every step checks the node before making a change.
         """
         session = self._connected()
         try:

@@ -1,4 +1,4 @@
-"""Location and certificates of a distribution's etcd."""
+"""Describes how to reach a distribution's etcd: its paths, ports and certificates."""
 
 from __future__ import annotations
 
@@ -18,9 +18,8 @@ POD_WORDS = "ls -tr /var/log/pods/kube-system_etcd-*/etcd/*.log | tail -n 2 | xa
 class EtcdAccess:
     """The paths and ports of etcd on a control-plane node.
 
-    Members listen on their node's mesh address, so each member can query all others.
-
-    `etcdctl` and `etcdutl` are in root's PATH; a distribution without them delivers them.
+    Members listen on their node's mesh address, so each member can query all other members. `etcdctl` and `etcdutl` are in root's
+    PATH. A distribution that does not include these tools must install them.
     """
 
     cacert: str  # PEM: who signed the members' certificates

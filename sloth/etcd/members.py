@@ -43,10 +43,10 @@ class Member:
 
 
 def parse_members(listed: str, health: str, status: str = "", names: Mapping[str, str] | None = None) -> list[Member]:
-    """Parse members from `member list -w simple`, `endpoint health -w json` and `endpoint status -w json`.
+    """Parse the etcd members from the output of `member list -w simple`, `endpoint health` and `endpoint status`.
 
-    The latter two can have several lists, one per line. Unreadable ones count as unhealthy. `names`: peer URL -> node, for
-    members of known nodes.
+    `health` and `status` are in `-w json` format, and can each contain several JSON lists, one per line. A member whose output is
+    unreadable counts as unhealthy. `names` maps the peer URLs of known nodes to the node names.
     """
     well = {str(each.get("endpoint")) for each in _parse_json_objects(health) if each.get("health") is True}
     alive = dict.fromkeys(well, "") | {
@@ -58,7 +58,7 @@ def parse_members(listed: str, health: str, status: str = "", names: Mapping[str
 
 
 def find_member(members: Iterable[Member], peers: Collection[str]) -> Member | None:
-    """The member with one of these peer URLs."""
+    """Return the member that has one of the peer URLs in `peers`, or None."""
     return next((member for member in members if not set(peers).isdisjoint(member.peers)), None)
 
 
@@ -88,7 +88,7 @@ def _build_member(fields: list[str], well: set[str], alive: Mapping[str, str], n
 
 
 def _parse_json_objects(text: str) -> list[dict[str, Any]]:
-    """The objects of JSON lists, one list per line."""
+    """Parse text that has one JSON list per line, and return the objects in all the lists."""
     found: list[dict[str, Any]] = []
     for line in text.splitlines():
         try:

@@ -1,8 +1,8 @@
 """Calculates whether etcd keeps its quorum when members leave, and explains the result.
 
-etcd uses Raft: more than half of the voting members must be healthy, learners do not count. A removal is itself a decision of the
-current members, and the remaining ones must have quorum too. etcd has its own check (`mayRemoveMember` in
-server/etcdserver/server.go of etcd 3.6), but it looks at connections only and can be turned off.
+etcd uses Raft, so more than half of the voting members must be healthy. Learners do not count. The current members must agree to
+a removal, and the remaining members must have quorum too. etcd has its own check (`mayRemoveMember` in
+server/etcdserver/server.go of etcd 3.6), but that check considers only connections and can be turned off.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Tally:
 
     @property
     def has_quorum(self) -> bool:
-        """Whether there is a quorum."""
+        """Return whether enough voting members are healthy for a quorum."""
         return self.healthy >= self.needed
 
     @property
@@ -102,7 +102,7 @@ def check_temporary_stop(members: Sequence[Member], stopping: Sequence[Member]) 
 
 
 def describe_sole_survivor(members: Sequence[Member], survivor: Member) -> str:
-    """Return a multi-line explanation of what it means to continue with `survivor` as the only member."""
+    """Explain, in several lines, the consequences of continuing with `survivor` as the only etcd member."""
     now = count_voters(members)
     answering = 1 + sum(member.answers for member in members if not member.learner and member is not survivor)
     more = now.needed - answering

@@ -1,4 +1,4 @@
-"""Steps on a control-plane node that query etcd and change its membership."""
+"""Builds the steps that query etcd, change its membership and save snapshots on a control-plane node."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _SNAPSHOT_SECONDS = 180.0  # without progress
 def build_member_queries(access: EtcdAccess, server: str, addresses: Collection[str]) -> list[Step]:
     """Return three steps that list the members, check their health, and check which members respond.
 
-    `parse_member_results` parses the results.
+    `parse_member_results` parses the results. `server` is the mesh address of the node to query first, and `addresses` contains
+    the mesh addresses of all control-plane nodes.
 
-    `server` is the mesh address of the node to ask first, `addresses` those of all control-plane nodes. The list is read without
-    asking the others (`--consistency=s`), so it works without quorum. Only started members are asked for their health: a node
-    that has not joined yet would take as long as a dead one.
+    The member list is read without consulting the other members (`--consistency=s`), so the query works without quorum. Only
+    started members are checked for health, because a node that has not joined yet would take as long as a dead node.
     """
     listing = "etcdctl member list -w simple --consistency=s"
     every = access.flags(*dict.fromkeys((server, *sorted(addresses))))
@@ -48,7 +48,7 @@ def parse_member_results(results: Sequence[Result], access: EtcdAccess, names: M
 
 
 def query_members(access: EtcdAccess, server: Node, cluster: Cluster) -> Script[list[Member]]:
-    """Return the etcd members as `server` sees them, with the names of known nodes. Takes one round trip."""
+    """Query `server` for the etcd members, and add the names of known nodes. Takes one round trip."""
     known = map_member_addresses(cluster)
     results = yield from run_steps(build_member_queries(access, server.mesh_address, known))
     return parse_member_results(results, access, known)
@@ -92,12 +92,11 @@ free=$(df -Pk "$at" | awk 'NR == 2 {{print $4}}'); need=$(($(stat -c %s {data} 2
 
 
 def snapshot(access: EtcdAccess, address: str, why: str, *, folder: str = SNAPSHOTS, kept: int = KEPT_SNAPSHOTS) -> Do:
-    """Return a step that saves a snapshot on the node at `address` and prints its path.
+    """Return a step that saves an etcd snapshot on the node at `address` and prints the snapshot's path.
 
-    The file is `TIME-WHY.db` in `folder`, with mode 0600.
-
-    etcdctl writes a temporary file, compares the digest that etcd sends at the end, and renames it
-    (client/v3/snapshot/v3_snapshot.go of etcd 3.6). Partial files are deleted. Only the last `kept` ones of this kind stay.
+    The file is `TIME-WHY.db` in `folder`, with mode 0600. etcdctl writes a temporary file, compares the digest that etcd sends at
+    the end, and renames the file (client/v3/snapshot/v3_snapshot.go of etcd 3.6). Partial files are deleted. Only the newest
+    `kept` snapshots with the same `why` are kept.
     """
     flags = access.flags(address, seconds=0)  # no limit for a snapshot: unlike the step's, it would ignore progress
     text = f"""umask 077; mkdir -p {quote(folder)} && chmod 700 {quote(folder)} || exit

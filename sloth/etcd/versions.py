@@ -18,7 +18,7 @@ _TAG = re.compile(r"v?(\d+\.\d+\.\d+)(?:[-+_].*)?", re.ASCII)
 
 
 def etcd_version(text: str) -> str:
-    """Return the version in `v3.6.8`, `3.6.8-k3s1` or `registry.k8s.io/etcd:3.6.8-0`; "" if there is none."""
+    """Extract the etcd version from `v3.6.8`, `3.6.8-k3s1` or `registry.k8s.io/etcd:3.6.8-0`. Return "" if not found."""
     tag = text.partition("@")[0].rpartition(":")[2]
     found = _TAG.fullmatch(tag.strip())
     return found[1] if found else ""
@@ -52,7 +52,7 @@ def find_snapshot_problem(written_by: str, target: str) -> str:
 
 
 def find_upgrade_problem(running: str, target: str) -> str:
-    """Say why a running member cannot be restarted with `target`; "" if it can."""
+    """Return the reason why a member cannot be upgraded from `running` to `target`, or "" if the upgrade is possible."""
     if is_older(target, running):
         return f"etcd {target} is older"
     if problem := find_snapshot_problem(running, target):
@@ -64,9 +64,10 @@ def find_upgrade_problem(running: str, target: str) -> str:
 
 
 def find_upgrade_path(running: Iterable[str], target: str, available: Iterable[str] = ()) -> list[str] | None:
-    """List the versions that the members must be upgraded to, in order. At most one version from `available` precedes `target`.
+    """List the versions that the members must be upgraded to, in order.
 
-    Empty if all run the target; None if there is no route.
+    At most one version from `available` precedes `target`. Returns an empty list if all members already run `target`, and None if
+    there is no upgrade path.
     """
     behind = set(running) - {target}
     if not behind:
@@ -90,7 +91,7 @@ def get_required_etcd_version(needs: Iterable[Need], *, from_source: bool = Fals
 
 
 def get_delivered_etcd_version(delivery: Delivery) -> str:
-    """Return the version of etcd's image; "" if there is none, as with a bundled etcd."""
+    """Return the version of the etcd image, or "" if there is no such image, as when the distribution bundles etcd."""
     images = [artifact for artifact in delivery.artifacts if (artifact.name, artifact.kind) == ("etcd", "image")]
     return find_newest_version(etcd_version(image.version) for image in images)
 

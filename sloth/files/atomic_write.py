@@ -23,11 +23,10 @@ _MOUNTED = (errno.EBUSY, errno.EXDEV)  # a file that is a mount point, as in con
 
 @contextmanager
 def write_temp_file(path: Path, data: bytes) -> Iterator[Path]:
-    """Yield a temporary file next to `path`, with mode 0600 and `data` synced to disk.
+    """Yield a temporary file next to `path`, with mode 0600 and `data` synced to disk. Raises OSError.
 
-    The file is deleted afterwards unless it was renamed. Raises OSError.
-
-    It is locked meanwhile. Unlocked ones are left by killed processes and are deleted first.
+    The file is locked while in use, and is deleted afterwards unless it was renamed. Unlocked temporary files are leftovers of
+    killed processes, and are deleted first.
     """
     with _open_temp_file(path, data) as (aside, _):
         yield aside
@@ -76,9 +75,10 @@ def replace_file(path: Path, data: bytes) -> None:
 
 
 def rewrite_file(path: Path, data: bytes) -> None:
-    """Replace the content of a user's file, and keep its mode, owner and links. A new file gets mode 0600. Raises OSError.
+    """Replace the content of a user's file, and keep its mode, owner and links. A new file gets mode 0600.
 
-    The change is atomic, unless the file is a mount point, or a new file cannot be given its owner. Such a file is overwritten.
+    The change is atomic, unless the file is a mount point or the replacement cannot be given the same owner. In those cases, the
+    file is overwritten in place. Raises OSError.
     """
     real = path.resolve()
     with _open_temp_file(real, data) as (aside, handle):  # also shows that there is room for the content
@@ -143,9 +143,9 @@ def sync_folder(folder: Path) -> None:
 
 @contextmanager
 def hold_flock(path: Path, waiting: Callable[[], None] = lambda: None) -> Iterator[None]:
-    """Hold flock(2) on `path`, which is created if missing. Calls `waiting` before it waits for another holder.
+    """Hold flock(2) on `path`, which is created if missing. Calls `waiting` before waiting for another holder.
 
-    If the file was deleted while waiting, a new one is taken.
+    If the file was deleted during the wait, a new file is created and locked.
     """
     while True:
         private(path.parent)

@@ -1,4 +1,7 @@
-"""Converts between a user's file and its text. PyYAML chooses the encoding: UTF-16 after its byte order mark, else UTF-8."""
+"""Converts between the bytes of a user's file and its text.
+
+PyYAML chooses the encoding, which is UTF-16 if the file starts with that byte order mark, and UTF-8 otherwise.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ def _get_encoding(content: bytes) -> str:
 
 
 def decode_file(content: bytes, errors: str = "strict") -> str:
-    """Return the text without its byte order mark. Raises UnicodeDecodeError."""
+    """Decode a file's content, and remove any byte order mark. Raises UnicodeDecodeError."""
     return content.decode(_get_encoding(content), errors).removeprefix(_MARK)
 
 

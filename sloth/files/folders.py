@@ -1,4 +1,4 @@
-"""Helpers for local files and folders: private folders, existence, age."""
+"""Creates private directories, checks whether a directory exists, and reads the age of a file."""
 
 from __future__ import annotations
 
@@ -32,8 +32,9 @@ def get_file_age(path: Path) -> float:
 
 
 def folder_exists(path: Path) -> bool:
-    """Whether the folder exists. Raises OSError if it cannot be determined, and for a broken link, which may mean a missing
-    disk.
+    """Return whether the directory exists.
+
+    Raises OSError if the answer cannot be determined, or if the path has a broken symlink, which may indicate a missing disk.
     """
     try:
         if stat.S_ISDIR(path.stat().st_mode):

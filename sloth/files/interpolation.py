@@ -1,4 +1,4 @@
-"""Resolves `$` in a text as Docker Compose does, except that a reference to an unset variable is refused."""
+"""Expands `$` variable references in a text as Docker Compose does, but refuses a reference to an unset variable."""
 
 from __future__ import annotations
 
@@ -61,13 +61,13 @@ def _resolve_reference(found: re.Match[str], look_up: Callable[[str], str | None
 
 
 def check_variable_size(size: int) -> None:
-    """Refuse a variable or an argument of this many bytes if no process could start with it. Raises TextError."""
+    """Raise TextError if a variable or an argument of `size` bytes is too large for a process to start."""
     if size >= MAX_VARIABLE_BYTES:
         raise TextError(f"exceeds the limit of {MAX_VARIABLE_BYTES >> 10} KiB", "put the content into one of the `files`")
 
 
 def add_variable_size(total: int, name: str, value: str) -> int:
-    """Return the size of the secret variables with one more variable. Raises TextError beyond a limit."""
+    """Add one variable's size to `total`, the size of all secret variables. Raises TextError if a limit is exceeded."""
     size = len(f"{name}={value}".encode())
     check_variable_size(size)
     if total + size > MAX_VARIABLES_BYTES:

@@ -1,4 +1,4 @@
-"""Tells whether a folder is on another machine."""
+"""Detects whether a directory is on a network file system."""
 
 from __future__ import annotations
 

@@ -12,9 +12,10 @@ _LOCK = threading.Lock()
 
 
 def prepare(kind: _Kind) -> _Kind:
-    """Return the type, after msgspec has analysed it.
+    """Let msgspec analyse a type under a lock, so that several threads can decode the type safely. Return the type.
 
-    msgspec 0.22 shares its description of a dataclass before that is complete, and a second thread that reads it crashes Python.
+    msgspec 0.22 shares its description of a dataclass before the description is complete, and a second thread that reads the
+    incomplete description crashes Python.
     """
     with _LOCK:
         msgspec.json.Decoder(kind)

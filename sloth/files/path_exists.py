@@ -1,6 +1,6 @@
 """Checks whether a path exists, for callers that must not mistake an inaccessible path for a missing path.
 
-From Python 3.14 on, `Path.exists`, `is_file` and `is_dir` answer False for every error, a refused permission too.
+From Python 3.14 on, `Path.exists`, `is_file` and `is_dir` return False for every error, including a denied permission.
 """
 
 from __future__ import annotations

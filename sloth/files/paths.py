@@ -1,4 +1,4 @@
-"""Directories on this machine: the XDG base directories, with overrides."""
+"""Locates sloth's directories on this computer, which are the XDG base directories unless overridden."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def cluster_dir(root: Path, cluster: str) -> Path:
 
 
 def find_existing_ancestor(path: Path) -> Path:
-    """The path, or its closest existing parent, for use with `df` and `ls`."""
+    """Return the path if it exists, or else its closest existing parent, for use with `df` and `ls`."""
     return next((each for each in (path, *path.parents) if each.exists()), Path("/"))
 
 

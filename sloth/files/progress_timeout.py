@@ -1,4 +1,4 @@
-"""Runs a program that downloads into a folder for as long as it makes progress."""
+"""Runs a program that downloads into a directory, and lets the program run for as long as the download progresses."""
 
 from __future__ import annotations
 

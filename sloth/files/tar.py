@@ -1,4 +1,4 @@
-"""Unpacks tar archives without trusting them."""
+"""Extracts tar archives safely, without trusting their contents."""
 
 from __future__ import annotations
 

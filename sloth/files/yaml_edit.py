@@ -1,7 +1,8 @@
-"""Edits YAML files in place; everything else stays byte for byte the same.
+"""Edits values in YAML files, and leaves the rest of the text unchanged byte for byte.
 
 Libraries that rewrite whole documents (such as ruamel.yaml) change the indentation of lists, move comments, and refuse tabs that
-Kubernetes' tools accept. Here the text is edited at the marks of libyaml, whose port those tools use.
+Kubernetes' tools accept. This module edits the text at the positions that libyaml reports. Kubernetes' tools use a port of
+libyaml.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ _DASH = re.compile(r"-[ \t]*(?:(?:#.*)?\r?\n[ \t]*)*\Z")  # of a list's item, wi
 
 
 class _Node(Struct):
-    """A value with its position. `inner` contains a mapping's keys and values in turn, or an alias's target."""
+    """A YAML value with its position. `inner` holds a mapping's keys and values alternately, or an alias's target."""
 
     kind: str  # scalar, list, map or alias
     start: int
@@ -83,7 +84,7 @@ class YamlEditor:
 
     @property
     def empty(self) -> bool:
-        """Whether there is no content: no document, `null` or `{}`."""
+        """Return whether the file has no content: no document, `null` or `{}`."""
         return self._root is None or self._root.data() in (_NULL, {})
 
     def fill(self, document: Any) -> None:
@@ -128,7 +129,10 @@ class YamlEditor:
         )
 
     def rename(self, place: KeyPath, name: str) -> None:
-        """Rename a key and keep its quotes. Aliases of its mapping follow. Raises ValueError, and then changes nothing."""
+        """Rename a key and keep its quotes. The new name also applies to aliases of the key's mapping.
+
+        Raises ValueError, and changes nothing, if the key cannot be renamed.
+        """
         renamed = YamlEditor(self.text)
         above = renamed._find_parent(place)
         at = above.find(place[-1])
@@ -170,7 +174,7 @@ class YamlEditor:
         return node
 
     def _commit_verified_text(self, new: str, change: Callable[[Any], Any]) -> None:
-        """Accept the new text only if it differs from the old document in exactly this change."""
+        """Accept the new text only if its data equals the old document's data with `change` applied."""
         new = re.sub("\r?\n", "\r\n", new) if "\r\n" in self.text and "\n" not in self.text.replace("\r\n", "") else new
         root = _parse_first_document(new)
         if (root.data() if root else {}) != change(self._get_document_data()):
@@ -262,7 +266,7 @@ def _to_tagged_data(value: Any) -> Any:
 
 
 def _parse_first_document(text: str) -> _Node | None:
-    """Nodes of the first document; None if there is none. Raises ValueError."""
+    """Parse the first YAML document into nodes, or return None if the text has no document. Raises ValueError."""
     import yaml
 
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(text)

@@ -1,4 +1,7 @@
-"""Detects common paste and merge mistakes near the line at which a YAML parser fails, where the parser's message misleads."""
+"""Detects common paste and merge mistakes near the line at which a YAML parser fails.
+
+The parser's own message is misleading for such mistakes.
+"""
 
 from __future__ import annotations
 

@@ -110,7 +110,7 @@ class _Extent(Struct, frozen=True):
 
 
 class _Open(Struct):
-    """A mapping or sequence whose end is still to come, and the budget at its start."""
+    """A mapping or sequence whose end has not been parsed yet, with the size budget at its start."""
 
     node: Node
     values: int
@@ -164,7 +164,7 @@ def _explain_parser_error(error: Exception, text: str) -> UnreadableYaml:
 
 
 class Composer:
-    """Composes the documents of one text. `origin`: where that text begins in its file."""
+    """Builds the node trees of the YAML documents in one text. `origin` is where the text begins in its file."""
 
     def __init__(self, budget: Budget, origin: Mark | None = None) -> None:
         self._budget, self._origin = budget, origin

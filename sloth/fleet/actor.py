@@ -10,11 +10,12 @@ from sloth.model.secret import Secret
 
 @dataclass(frozen=True)
 class Actor:
-    """A user, for Kubernetes and for the audit log. Equal actors share clients and caches; others never do.
+    """A user, as Kubernetes and the audit log see the user. Only equal actors share clients and caches.
 
-    With a `token`, the cluster sees only that. With `acting_as`, the cluster's own credentials impersonate somebody.
-    With neither, the actor has those credentials' rights. An empty `name` is the user of this machine.
-    `clusters` are the only ones that the actor may use, so that a token goes to no other.
+    With a `token`, the cluster sees only the token. With `acting_as`, the cluster's own credentials impersonate another user.
+    With neither, the actor has the permissions of the cluster's credentials. An empty `name` means the user of this machine.
+
+    `clusters` lists the only clusters that the actor may use, so that a token is never sent to another cluster.
     """
 
     name: str = ""

@@ -85,7 +85,7 @@ def list_clusters(options: Options, sources: Collection[Source], registered: Map
 
 
 def load_connection(options: Options, cluster: ClusterInfo, registered: Mapping[str, Connection]) -> Connection:
-    """Return address and credentials as they are now. Nothing is sent to the cluster. Raises SlothError."""
+    """Return the cluster's current address and credentials. Nothing is sent to the cluster. Raises SlothError."""
     name = cluster.name_in_source
     if name in registered and cluster.source == "registered":
         return registered[name]
@@ -103,7 +103,7 @@ def _list_own_cluster() -> list[str]:
 
 
 def _load_kubeconfig(problems: list[SlothError]) -> kubeconfig.Kubeconfig:
-    """Merge the files that can be read. kubectl would refuse all of them for one that is broken."""
+    """Merge the readable kubeconfig files. kubectl would refuse all files if one file is broken."""
     with suppress(SlothError):
         return kubeconfig.load()
     readable = []

@@ -34,10 +34,13 @@ _SYNC_SECONDS = 120  # as controller-runtime waits for its caches
 
 @dataclass
 class Controller:
-    """Calls `reconcile` for every object of `kind`: at the start, after each change, every `resync` seconds, and when an
-    object of a kind in `owns` changes whose controller it is. An exception is logged, and the call repeated with back-off.
+    """Runs a Kubernetes control loop that calls `reconcile` for every object of `kind`.
 
-    A status that `reconcile` writes to its object causes no call. `watches` has a function for each further kind to follow.
+    `reconcile` is called at the start, after each change, and every `resync` seconds. It is also called for an owner when an
+    object that the owner controls changes, if that object's kind is in `owns`. An exception is logged, and the call is repeated
+    with back-off. A status that `reconcile` writes to its own object causes no call. `watches` has a function for each further
+    kind to follow.
+
     With a `finalizer`, a deleted object stays until `reconcile` has seen its `deletionTimestamp` and returned None.
     """
 
@@ -117,7 +120,7 @@ class Controller:
         return again
 
     async def _set_finalizer(self, key: str, uid: str | None, *, is_wanted: bool) -> None:
-        """Add or remove the finalizer, and keep those of others. Raises SlothError."""
+        """Add or remove this controller's finalizer, and keep all other finalizers. Raises SlothError."""
         namespace, _, name = key.rpartition("/")
         while True:
             try:

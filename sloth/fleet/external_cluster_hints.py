@@ -1,4 +1,7 @@
-"""Hints for clusters that sloth did not create. `sloth status` and `sloth kubeconfig` need a state, so they cannot help."""
+"""Chooses error hints for clusters that sloth did not create.
+
+The usual hints `sloth status` and `sloth kubeconfig` need a state, so they cannot help with such clusters.
+"""
 
 from __future__ import annotations
 

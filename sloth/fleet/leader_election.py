@@ -54,10 +54,10 @@ class LeaderElection:
         self._observed_at = 0.0
 
     async def run(self, work: Callable[[], Awaitable[T]]) -> T:
-        """Wait to become the leader, then run `work`. When that ends or is cancelled, release the Lease.
+        """Wait to become the leader, then run `work`. Release the Lease when `work` ends or is cancelled.
 
-        SIGTERM cancels it too, and then ends the process, unless the program handles that signal itself.
-        Raises KubernetesError, after cancelling `work`, if the Lease is lost; ApiError if this user may not have it.
+        SIGTERM also cancels `work` and then ends the process, unless the program handles SIGTERM itself. Raises KubernetesError,
+        after cancelling `work`, if the Lease is lost. Raises ApiError if this user may not hold the Lease.
         """
         async with cancel_at_sigterm(self._deadline):
             return await self._run_as_leader(work, await self._wait_for_lease())

@@ -25,10 +25,13 @@ from sloth.runtime.clusters import Fleet
 
 
 class ClusterManager:
-    """Lists clusters and lends audited clients, in one event loop. As an async context manager it closes itself.
+    """Lists clusters and lends audited clients, in one event loop. As an async context manager, it closes itself.
 
-    `sources`: where to look beside `register`; `discover=False`: nowhere. `only`: no cluster but these names exists for it.
-    Names and credentials are read again after `refresh` seconds. A client is kept for `ttl` seconds, and `most_clients` are kept.
+    `sources` says where to look for clusters besides those added with `register`; `discover=False` disables that search. `only`
+    restricts the manager to the named clusters.
+
+    Names and credentials are read again after `refresh` seconds. A client is kept for `ttl` seconds, and at most `most_clients`
+    clients are kept.
     """
 
     def __init__(

@@ -1,6 +1,6 @@
 """Distinguishes status changes that a controller's own `reconcile` wrote from status changes by other writers.
 
-Field managers cannot: all programs that use this client have the same one by default.
+Field managers cannot make this distinction, because all programs that use this client have the same field manager by default.
 """
 
 from __future__ import annotations

@@ -23,10 +23,11 @@ from sloth.runtime.restart import restart_after_catch_up
 
 @dataclass(frozen=True)
 class Remedy:
-    """One problem. `target` is a node, `namespace/name`, or empty for the cluster; `command` fixes or explains the problem.
+    """One problem, with the `command` that fixes or explains the problem.
 
-    `allowed`: the spec lets an agent repair it. `done`: it did, and the problem has gone.
-    `finding` is the same as `sloth health` would give it, with severity and evidence.
+    `target` is a node, `namespace/name`, or empty for the cluster. `allowed` means that the spec lets an agent repair the
+    problem. `done` means that an agent has repaired the problem. `finding` describes the problem as `sloth health` would, with
+    severity and evidence.
     """
 
     kind: str

@@ -44,7 +44,7 @@ class Source:
 
     @property
     def is_managed_by_git(self) -> bool:
-        """Whether `sloth reconcile` has changed the cluster, or the spec is set up for it. A checkout alone is not enough."""
+        """Whether `sloth reconcile` has changed the cluster, or the spec is set up for Git. A checkout alone is not enough."""
         git = self.spec.spec.git
         return bool(self.record.commit or git.repository or git.manifests)
 

@@ -37,7 +37,7 @@ class WorkQueue:
         self._timers[key] = loop.call_later(seconds, self._add_delayed_key, key)
 
     def retry(self, key: str) -> float:
-        """Count a failure, and add the key after its back-off, which is returned."""
+        """Count a failure, and queue the key again after a back-off delay. Return the delay in seconds."""
         seconds = min(self._first_delay * 2.0 ** min(self._failures[key], 60), self._longest_delay)
         self._failures[key] += 1
         self.add_after(key, seconds)

@@ -28,9 +28,9 @@ class History:
     is_shallow: bool
 
     def list_changes(self, names: Sequence[str], since: float, *, anywhere: bool = False) -> list[str]:
-        """List the commits that have changed these files since that time, oldest first.
+        """List the commits that have changed the named files since the time `since`, oldest first.
 
-        With `anywhere`, commits that HEAD has left count too, such as those before a reset.
+        With `anywhere`, commits that are no longer reachable from HEAD count too, such as the commits before a reset.
         """
         words = ["--full-history", "--reverse", f"--max-age={int(since)}", "--reflog" if anywhere else "HEAD"]
         return [abbreviate(each) for each in run_git(self.folder, "rev-list", *words, "--", *names).split()[:_MAX_VERSIONS]]

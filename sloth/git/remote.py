@@ -1,4 +1,4 @@
-"""A repository's address, its forge, and the token that belongs to that host."""
+"""Parses a repository's address, and determines its forge (hosting service) and the token for its host."""
 
 from __future__ import annotations
 

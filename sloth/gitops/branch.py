@@ -13,7 +13,7 @@ _TRAILER = "Sloth-Tree"  # names the commit's own tree, so it no longer fits aft
 
 
 def push_tree(source: GitSource, tree: str, branch: str, title: str) -> str:
-    """Make the branch have this tree on top of the base. Returns its commit. Raises SlothError."""
+    """Push a commit with this tree to the branch, on top of the base. Return the branch's commit. Raises SlothError."""
     copy, parents = source.copy, [source.commit]
     if branch in copy.branches and not copy.is_ancestor(tip := copy.fetch(branch), source.commit):
         is_current = copy.is_ancestor(source.commit, tip)

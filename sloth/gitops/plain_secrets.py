@@ -1,4 +1,4 @@
-"""Keeps plain secrets out of commits: what was pushed once stays in every clone."""
+"""Keeps plaintext secrets out of commits, because a pushed secret stays in every clone."""
 
 from __future__ import annotations
 

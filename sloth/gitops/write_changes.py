@@ -1,4 +1,4 @@
-"""Writes changes into the files of the branch that define their objects, or says why that cannot be done."""
+"""Writes object changes into the branch's files that define the objects, or explains why a change cannot be written."""
 
 from __future__ import annotations
 

@@ -22,7 +22,10 @@ def build_holds_query(kubectl: str) -> str:
 
 
 def check_stopped_workloads(view: View) -> Iterator[Finding]:
-    """Report each workload that a backup has stopped. Critical once its hold has expired, as a timer should have started it."""
+    """Report each workload that a backup has stopped.
+
+    The finding is critical once the time limit for the stop has passed, because a timer should have started the workload again.
+    """
     answers = [text.strip().split("\n") for _, text in view.spoken(HOLDS)]
     complete = [lines[:-1] for lines in answers if lines[-1] == _END]
     if not complete:

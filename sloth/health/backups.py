@@ -54,7 +54,7 @@ def list_included_pvcs(view: View, backup: BackupSpec) -> dict[str, str]:
 def find_volume_backup_times(view: View) -> dict[str, int]:
     """Map the PVCs that the spec includes in backups to the time of their newest good volume backup, or to 0.
 
-    Until a restored volume has a copy of its own, the one counts that a restore would choose again.
+    Until a restored volume has its own volume backup, the time is that of the backup that another restore would choose.
     """
     times = {
         claim: view.backups.get_volume_backup_time(volume) for claim, volume in list_included_pvcs(view, view.spec.backup).items()
@@ -84,7 +84,7 @@ def _endangers_restore(finding: Finding) -> bool:
 
 
 def explain_restore_risk(view: View, findings: Sequence[Finding]) -> Finding | None:
-    """Return why a restore on another machine is at risk, if none of these findings says so."""
+    """Return why a restore on another machine is at risk, unless one of the given findings already reports such a risk."""
     if any(map(_endangers_restore, findings)):
         return None
     if not view.backups.last_complete_time:

@@ -1,6 +1,6 @@
-"""Reads certificates on nodes and calculates their remaining days.
+"""Reads certificates on nodes and calculates the days until they expire.
 
-Nodes send the certificates themselves, which are public, so no node needs a tool for it.
+Nodes send the whole certificates, which are public, so no node needs a tool to parse certificates.
 """
 
 from __future__ import annotations

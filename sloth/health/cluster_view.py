@@ -85,7 +85,7 @@ class ManagedClaim:
 
 @dataclass(frozen=True, kw_only=True)
 class Managed:
-    """What the cloud and the API say of a managed cluster."""
+    """The status of a managed cluster, as reported by the cloud and the Kubernetes API."""
 
     service: str  # `Amazon EKS`
     provider: str

@@ -1,4 +1,4 @@
-"""Finds a damaged database of containerd, which keeps running without most of its plugins."""
+"""Detects damage to containerd's database. With such damage, containerd keeps running without most of its plugins."""
 
 from __future__ import annotations
 

@@ -18,7 +18,10 @@ class Repair:
 
 
 def build_repair(command: str, title: str, verb: str, **values: object) -> Repair:
-    """Describe an operation. `verb` and `values` are those of sloth/fleet/plans/operations.py."""
+    """Build the fix for a finding, as a command and as an operation.
+
+    `verb` and `values` name an operation and its values, as defined in sloth/fleet/plans/operations.py.
+    """
     return Repair(command, Mend(title=title, changes=(RunOperation(verb=verb, values=values),)))
 
 
@@ -48,6 +51,6 @@ def critical(area: str, subject: str, summary: str, then: str | Repair, *, code:
 
 
 def build_finding(severity: Severity, area: str, subject: str, summary: str, then: str | Repair, *, code: str) -> Finding:
-    """Make a finding. `then` is what to do next."""
+    """Build a finding. `then` is the hint or the fix that tells the user what to do next."""
     hint, fix = (then.command, then.fix) if isinstance(then, Repair) else (then, None)
     return Finding(code=code, severity=severity, area=area, subject=subject, summary=summary, hint=hint, fix=fix)

@@ -1,4 +1,7 @@
-"""Measures mesh round trips, and CPU and memory usage. No rule checks these. They take a second, so only servers request them."""
+"""Measures round-trip times in the mesh, and CPU and memory usage.
+
+No health rule checks these values. Measuring takes a second, so only servers request the values.
+"""
 
 from __future__ import annotations
 

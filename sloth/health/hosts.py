@@ -1,7 +1,7 @@
-"""Rules for hosts: disks, clocks, versions, kernel settings.
+"""Health rules for hosts: disks, clocks, versions and kernel settings.
 
-For a new check, write a rule and add it to `rules.RULES`. If nodes must print something for it, add that to `PROBE`, and to
-`EXAMPLE` what a healthy node prints: the fake nodes of all tests answer it.
+To add a check, write a rule and add the rule to `rules.RULES`. If the rule needs output from the nodes, add the command to
+`PROBE`, and add a healthy node's output to `EXAMPLE`. The fake nodes of all tests respond with `EXAMPLE`.
 """
 
 from __future__ import annotations

@@ -40,7 +40,7 @@ def check_links(view: View) -> Iterator[Finding]:
 
 
 def list_links(view: View) -> list[dict[str, Any]]:
-    """List a row for each link, with its pairs that fail. `handshake` is in seconds ago."""
+    """List a row for each link, with the link's failing node pairs. `handshake` is the seconds since the last handshake."""
     return [
         {
             "cluster": state.link.name,

@@ -31,7 +31,7 @@ def check_control_plane(view: View) -> Iterator[Finding]:
 
 
 def check_pools(view: View) -> Iterator[Finding]:
-    """Each pool must have its count of Ready nodes, and none that a drain has left out of the load balancers."""
+    """Check that each pool has its count of Ready nodes, and that no drain has left a node excluded from load balancers."""
     if not view.managed or view.managed.api_error:
         return
     for pool in view.managed.pools:

@@ -90,7 +90,10 @@ def _describe_client(view: View, client: Client, nodes: Mapping[str, Guest]) -> 
 
 
 def _has_current_node_key(view: View, nodes: Mapping[str, Guest]) -> bool:
-    """Return whether the client had a handshake with a node since the node got its key. Its file may have been fixed by hand."""
+    """Return whether the client had a handshake with a node since the node got its key.
+
+    The client's configuration file may have been fixed by hand.
+    """
     for node, guest in nodes.items():
         key_age = view.fact(node).get("mesh.key_age")
         if guest.handshake is not None and key_age.isdigit() and guest.handshake < int(key_age):

@@ -1,4 +1,4 @@
-"""The timer with which a node reports to the addon `monitoring`, so that alerts need no running sloth."""
+"""Installs the timer with which a node reports to the addon `monitoring`, so that alerts work while sloth is not running."""
 
 from __future__ import annotations
 

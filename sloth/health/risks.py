@@ -18,7 +18,10 @@ fi
 
 
 def check_control_plane_count(view: View) -> Iterator[Finding]:
-    """Warn if one failure would cost etcd its quorum by design. On one machine, more nodes would fail together."""
+    """Warn if there are so few control-plane nodes that one failure would cost etcd its quorum.
+
+    A cluster on one machine gets no warning, because additional nodes would fail together.
+    """
     if 0 < len(view.servers) < 3 and not view.runs_here:
         summary = f"with {pluralize(len(view.servers), 'control-plane node')}, one failure costs the quorum"
         pool = view.servers[0].pool

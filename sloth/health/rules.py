@@ -48,7 +48,7 @@ class Rule:
         return self.kinds >= (MANAGED if view.managed else OWN)
 
     def apply(self, view: View) -> list[Finding]:
-        """Run the check, and mark its findings with what the rule declares."""
+        """Run the check, and copy the rule's `endangers_restore=False` to its findings."""
         return [each if self.endangers_restore else replace(each, endangers_restore=False) for each in self.check(view)]
 
 

@@ -1,4 +1,4 @@
-"""Rules for system pods: each workload of kube-system as a whole, so that the restart of one pod is no alarm."""
+"""Health rules for the pods of kube-system. Each workload is judged as a whole, so one pod's restart raises no alarm."""
 
 from __future__ import annotations
 
@@ -123,7 +123,7 @@ def get_owning_workload(workload: str) -> str:
 
 
 def _check_controllers(view: View, found: Sequence[Pod]) -> Iterator[Finding]:
-    """Find static pods whose manifest is gone: no workload counts them."""
+    """Find the static pods whose manifest is missing. No workload counts static pods."""
     static = {pod.name for pod in found if pod.kind == "Node"}
     servers = [lease.name for lease in view.servers if f"kube-apiserver-{lease.name}" in static]
     for controller, effect in CONTROLLERS.items():

@@ -137,7 +137,10 @@ def _check_api_services(view: View, objects: Sequence[Map]) -> Iterator[Finding]
 
 
 def _check_kube_proxy(view: View, workloads: Sequence[Map]) -> Iterator[Finding]:
-    """Check that the DaemonSet kube-proxy has pods. Only kubeadm always has it, and another pod network may replace it."""
+    """Check that the DaemonSet kube-proxy has pods.
+
+    Only kubeadm always has this DaemonSet, and another pod network may replace kube-proxy.
+    """
     network = view.spec.network
     if view.spec.kubernetes.distribution != "kubeadm" or not network.kube_proxy.enabled or network.cni != "mesh":
         return

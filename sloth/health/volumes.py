@@ -62,7 +62,10 @@ def build_volume_views(view: View) -> list[VolumeView]:
 
 
 def _mark_if_replicated(seen: VolumeView, views: Sequence[VolumeView], labels: Mapping[str, Mapping[str, str]]) -> VolumeView:
-    """Mark a volume that needs no backup while other replicas have their data. The inspection cannot tell whether it is spare."""
+    """Mark a volume that needs no backup while other replicas have their data.
+
+    The health inspection cannot tell whether the volume is a spare.
+    """
     own = labels.get(seen.volume.claim, {})
     if COPY_OF not in own or not seen.volume.bound:
         return seen

@@ -1,6 +1,6 @@
-"""Restarts agents for the settings that they fetch from a server when they start.
+"""Restarts agents so that they get the current settings, which an agent fetches from a server at startup.
 
-`Prepare` restarts all nodes in parallel, so an agent may then have asked a server that still had the old ones.
+`Prepare` restarts all nodes in parallel, so an agent may have asked a server that still had the old settings.
 """
 
 from __future__ import annotations

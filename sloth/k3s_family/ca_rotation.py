@@ -54,7 +54,10 @@ def has_ca_bundle(node: Node, rotation: Rotation, variant: K3sVariant) -> Script
 
 
 def apply_ca_bundle(node: Node, cluster: Cluster, rotation: Rotation, variant: K3sVariant) -> Script[None]:
-    """Restart this node with this stage's bundle. The first server loads it for all; repeating that is safe."""
+    """Restart this node with the CA bundle of the current rotation stage.
+
+    The first control-plane node loads the bundle for all nodes. Loading the bundle again is safe.
+    """
     if rotation.stage not in _ACTIVE_STAGES:
         return
     if node.name == cluster.control_plane[0].name:

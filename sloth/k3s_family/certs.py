@@ -31,7 +31,7 @@ _AGENT = {"kubelet client": "client-kubelet", "kubelet server": "serving-kubelet
 
 
 def list_certificate_files(variant: K3sVariant) -> list[CertificateFile]:
-    """All certificates: those of servers, then those of every node's agent."""
+    """List all certificate files: first the control-plane certificates, then the agent certificates that every node has."""
     tls, agent = f"{variant.data}/server/tls", f"{variant.data}/agent"
     leaves = [(tls, _LEAVES), (f"{tls}/etcd", _ETCD_LEAVES)]
     signers = [(tls, _AUTHORITIES), (f"{tls}/etcd", _ETCD_AUTHORITIES)]

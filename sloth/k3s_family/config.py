@@ -124,9 +124,10 @@ def _build_component_args(cluster: Cluster) -> dict[str, list[str]]:
 
 
 def list_server_sans(node: Node, cluster: Cluster) -> list[str]:
-    """Names and addresses in this server's certificate, besides its own node-ip and 127.0.0.1.
+    """List the names and addresses for this control-plane node's certificate, besides its node-ip and 127.0.0.1.
 
-    Only its own ones: changes of other nodes must not change this configuration, which would restart the server.
+    Addresses of other nodes are omitted. Otherwise a change of another node would change this configuration and restart this
+    node.
     """
     machine, kubernetes = node.machine, cluster.spec.kubernetes
     found = [machine.address, machine.private_address, *machine.sans, kubernetes.hostname, *kubernetes.extra_sans]

@@ -102,7 +102,10 @@ def join_info(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[JoinI
 
 
 def join_cluster(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> Script[None]:
-    """Join this node. Completes an interrupted attempt if it works, else undoes and repeats it."""
+    """Join this node to the cluster.
+
+    An interrupted join is completed if the membership works. Otherwise the join is undone and repeated.
+    """
     cni = cluster.spec.network.cni
     seen = (yield from run_step(ask_node_state(node, variant))).out.splitlines()
     if "member" in seen:

@@ -176,7 +176,10 @@ class K3sFamily(Distribution):
         return clean.list_host_paths(node, cluster, self.variant)
 
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
-        """The administrator's kubeconfig. Its server is the node itself, which the caller replaces."""
+        """Return the administrator's kubeconfig.
+
+        Its server address points to the node itself; the caller replaces the address.
+        """
         return create_or_join.read_admin_kubeconfig(self.variant)
 
     def etcd_access(self) -> EtcdAccess:

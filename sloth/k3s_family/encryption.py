@@ -29,10 +29,10 @@ _WRITING = ("reencrypt_request", "reencrypt_active")
 
 
 def advance_key_rotation(node: Node, variant: K3sVariant) -> Script[bool]:
-    """Start the next stage on one server; return whether another one follows.
+    """Start the next stage of the key rotation on one server, and return whether another stage follows.
 
-    If servers differ, or one is still writing, an earlier run was interrupted: all restart first. A server that was writing then
-    returns to the previous stage, in which all servers have both keys.
+    If the servers' keys differ, or a server is still writing, an earlier run was interrupted, and all servers restart first. A
+    server that was writing then returns to the previous stage, in which all servers have both keys.
     """
     status = _build_status_command(variant)
     wait = Wait(

@@ -81,8 +81,8 @@ def build_hardening_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> 
 def _build_chmod_command(variant: K3sVariant) -> str:
     """Return the chmod command for files the supervisor leaves world-readable: K3s' certificates (1.1.20), RKE2's manifests.
 
-    RKE2's profile closes a manifest only when its text changes, and the scheduler's does not when the profile is turned on
-    (rancher/rke2 pkg/executor/staticpod/staticpod.go, writeFile).
+    RKE2's profile restricts a manifest's permissions only when the manifest's text changes. The scheduler's manifest does not
+    change when the profile is turned on (rancher/rke2 pkg/executor/staticpod/staticpod.go, writeFile).
     """
     folder, suffix = ("agent/pod-manifests", "yaml") if variant.static_pods else ("server/tls", "crt")
     return f"/usr/bin/find {variant.data}/{folder} -maxdepth 1 -name '*.{suffix}' -perm /077 -exec chmod 600 {{}} +"

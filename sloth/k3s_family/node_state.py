@@ -20,10 +20,10 @@ _SLOWEST_IMPORT = 1_000_000  # bytes of compressed archives in a second
 
 
 def build_removed_condition(variant: K3sVariant) -> str:
-    """Shell condition: this server's etcd member was removed. Only reads.
+    """Return a read-only shell condition that is true if this control-plane node's etcd member was removed.
 
-    Without a local sign, the other servers are asked through the load balancer, and only while etcd here is not ready. `member
-    list` ensures that a majority stands behind their list.
+    If the node has no local marker of the removal, the other control-plane nodes are asked through the load balancer, and only
+    while the local etcd is not ready. `member list` ensures that a quorum agrees on the list of members.
     """
     if variant.tombstone:
         return f"[ -e {variant.tombstone} ]"
@@ -81,7 +81,10 @@ def start_supervisor(node: Node, variant: K3sVariant) -> Do:
 
 
 def build_ready_condition(node: Node, variant: K3sVariant, cni: str = "mesh") -> str:
-    """Shell condition: the node is Ready and a server's API answers. Another `cni` comes later, so the node may lack it."""
+    """Return a shell condition: the node is Ready and, on a control-plane node, the API responds.
+
+    A `cni` other than the mesh is installed later, so the node may still lack its network plugin.
+    """
     unit = variant.unit(server=node.is_control_plane)
     path = "'{.status.conditions[?(@.type==\"Ready\")].status}'"
     own = f"--kubeconfig {variant.kubelet_kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=3s"

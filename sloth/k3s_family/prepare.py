@@ -105,9 +105,10 @@ def build_prepare_steps(
 
 
 def build_artifact_steps(node: Node, cluster: Cluster, *, below: str = "") -> list[Step]:
-    """Install binaries and image archives of the cluster's version, and those of an older ingress controller if it is in use.
+    """Return the steps that install the binaries and image archives of the cluster's version.
 
-    `below`: only files in that folder.
+    The artifacts of an older ingress controller are included if that controller is in use. `below` limits the steps to the files
+    in that directory.
     """
     delivery, baked = cluster.delivery, node.machine.profile.baked
     used = {cluster.fact(server.name).get("kube.ingress") for server in cluster.control_plane}
@@ -148,7 +149,10 @@ def build_addon_image_steps(node: Node, cluster: Cluster, variant: K3sVariant) -
 
 
 def build_supervisor_unit(node: Node, cluster: Cluster, variant: K3sVariant) -> Unit:
-    """Return the node's systemd unit. Creating or joining the cluster starts it first; servers restart only one at a time."""
+    """Return the node's systemd unit for K3s or RKE2.
+
+    The unit is first started when the node creates or joins the cluster. Control-plane nodes restart only one at a time.
+    """
     server = node.is_control_plane
     reads = [
         variant.config,
@@ -195,10 +199,10 @@ def record_binary_version(variant: K3sVariant) -> Do:
 
 
 def _refuse_linked_etcd(node: Node, variant: K3sVariant) -> list[Step]:
-    """Stop a new RKE2 server whose etcd folder is a symbolic link.
+    """Refuse a new RKE2 control-plane node whose etcd directory is a symbolic link.
 
-    At a restart it would copy the link instead of the database, which etcd's pod still locks (k3s-io/k3s
-    pkg/etcd/store/store.go). Its profile would not give the files to the user `etcd` (rancher/rke2 pkg/executor/staticpod).
+    At a restart, RKE2 would copy the link instead of the database, which etcd's pod still locks (k3s-io/k3s
+    pkg/etcd/store/store.go). RKE2's profile would not give the files to the user `etcd` (rancher/rke2 pkg/executor/staticpod).
     """
     if not (variant.static_pods and node.is_control_plane):
         return []

@@ -102,9 +102,9 @@ def find_release(version: str, releases: Sequence[Release]) -> Release:
 
 
 def keeps_images_pinned(version: str) -> bool:
-    """Whether unchanged images stay protected from garbage collection after a restart.
+    """Whether this version protects unchanged images from garbage collection after a restart.
 
-    k3s-io/k3s "Backports for 2026-07", and RKE2 from the same month on (its go.mod).
+    Sources: k3s-io/k3s "Backports for 2026-07", and RKE2's go.mod from the same month on.
     """
     major, minor, patch, _ = parse_version(version)
     return patch >= _PINS.get((major, minor), 0)

@@ -167,9 +167,9 @@ def _build_restart_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> l
 
 
 def _delete_node_passwords(cluster: Cluster, variant: K3sVariant) -> Wait:
-    """Delete the restored password of this node, or its server would exit some seconds after every start.
+    """Delete the nodes' restored passwords. Otherwise this node's server would exit some seconds after every start.
 
-    This is a single request, repeated until the API answers once; the next start then works.
+    The deletion is a single request, repeated until the API responds once. The next start then works.
     """
     kube = f"kubectl --kubeconfig {variant.kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=5s -n kube-system"
     secrets = " ".join(f"{node.name}.node-password.{variant.name}" for node in cluster.nodes)

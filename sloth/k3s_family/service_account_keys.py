@@ -57,10 +57,10 @@ def read_keys(variant: K3sVariant) -> Script[TokenKeys]:
 
 
 def apply_keys(node: Node, trusted: frozenset[str], key: Secret | None, variant: K3sVariant) -> Script[None]:
-    """Store the keys, and restart the server with them.
+    """Store the service account keys in the datastore, and restart the server with these keys.
 
-    Each server stores them itself, so that its own clock dates them: it refuses to start if its file is newer than the
-    datastore's (pkg/cluster/bootstrap.go).
+    Each server stores the keys itself, so that its own clock dates the keys. A server refuses to start if its key file is newer
+    than the file in the datastore (pkg/cluster/bootstrap.go).
     """
     signer = f"{_STAGED}/signer" if key else _get_signing_key_path(variant)
     if key:
@@ -98,7 +98,10 @@ def restart_kubelet(node: Node, cni: str, variant: K3sVariant) -> list[Step]:
 
 
 def _restart_controller_manager(variant: K3sVariant) -> Do:
-    """End the process, which the kubelet starts again. Its old pod may still run, and would sign Secrets with the old key."""
+    """Kill the controller manager, which the kubelet then starts again.
+
+    The old pod may still be running, and would sign Secrets with the old key.
+    """
     pattern = quote(f"^([^ ]*/)?kube-controller-manager .*--service-account-private-key-file={_get_signing_key_path(variant)}")
     return Do(
         title="restart the controller manager",
@@ -109,9 +112,10 @@ def _restart_controller_manager(variant: K3sVariant) -> Do:
 
 
 def _build_loaded_condition(path: str, variant: K3sVariant) -> str:
-    """Return a shell test that the node's API server has exactly the keys in `path`. RKE2's old pod briefly outlives a restart.
+    """Return a shell test that the node's API server has exactly the keys in `path`.
 
-    They are published in the file's order, which so tells the signer (kubernetes/kubernetes pkg/serviceaccount).
+    RKE2's old pod briefly outlives a restart. The API server publishes the keys in the file's order, so the order also shows
+    which key signs (kubernetes/kubernetes pkg/serviceaccount).
     """
     published = f"""{_build_jwks_command(variant)} | grep -o '"kid":"[^"]*' | cut -d'"' -f4"""
     return f'ids=$({published}) && [ -n "$ids" ] && [ "$ids" = "$({_build_public_keys_command(path, _AS_KEY_ID)})" ]'
@@ -123,7 +127,10 @@ def _build_jwks_command(variant: K3sVariant) -> str:
 
 
 def _build_public_keys_command(path: str, conversion: str = "") -> str:
-    """Write a command that prints the public half of each key, so that no private key leaves the node. OpenSSL reads only one."""
+    """Return a command that prints the public half of each key, so that no private key leaves the node.
+
+    OpenSSL reads only one key per call.
+    """
     program = (
         f'/^-----BEGIN/ {{ to = "openssl pkey " ($0 ~ /PUBLIC/ ? "-pubin" : "-pubout") "{conversion}" }} '
         "to { print | to } "

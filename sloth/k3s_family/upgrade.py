@@ -15,10 +15,10 @@ from sloth.node_setup.admin_access import WHY
 
 
 def preload_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
-    """Copy the new release's images, because its first server updates CoreDNS, metrics-server and the ingress controller on every
-    node.
+    """Return the steps that copy the new release's images to a node before the upgrade.
 
-    The running supervisor imports a new archive at once (k3s-io/k3s pkg/agent/containerd/watcher.go).
+    The first upgraded server updates CoreDNS, metrics-server and the ingress controller on every node. The running supervisor
+    imports a new archive at once (k3s-io/k3s pkg/agent/containerd/watcher.go).
     """
     return build_artifact_steps(node, cluster, below=f"{variant.data}/agent/images/")
 

@@ -61,7 +61,7 @@ class K3sVariant:
 
     @property
     def membership(self) -> str:
-        """A drop-in that creates or joins a cluster. The unit does not start without it."""
+        """The path of the configuration drop-in that creates or joins a cluster. The unit does not start without this file."""
         return f"{self.etc}/config.yaml.d/50-sloth-membership.yaml"
 
     @property

@@ -1,7 +1,8 @@
 """Combines identical concurrent reads into one request.
 
-A read joins one that is under way only if none of this client's own changes came to an end since that one began: who has just
-changed something never gets an answer from before. (Changes by others may be newer than the answer by as long as it took.)
+A read joins a running read only if this client has completed no change since the running read began. A caller that has just
+changed something therefore never gets a response from before the change. The response may miss changes that other clients made
+while the request was running.
 """
 
 from __future__ import annotations

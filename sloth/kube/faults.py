@@ -23,7 +23,7 @@ _MAX_BODY_LENGTH = 600  # characters of a body that is no Status
 
 
 class Cause(msgspec.Struct, frozen=True):
-    """One finding of the server about one field: `spec.replicas`, `FieldValueInvalid`, what is wrong."""
+    """The server's complaint about one field: the field (`spec.replicas`), a reason (`FieldValueInvalid`) and a message."""
 
     field: str
     reason: str

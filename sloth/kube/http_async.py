@@ -120,7 +120,7 @@ def settings(
 ) -> dict[str, Any]:
     """Return the arguments for httpx2.AsyncClient. `lasting` is for upgrades, which use HTTP/1.1 and have no connection limit.
 
-    `http2`: that, where the server has it and the extra is installed. Raises KubernetesError, CredentialsError.
+    `http2` enables HTTP/2 if the server supports HTTP/2 and the extra is installed. Raises KubernetesError, CredentialsError.
     """
     bound = None if lasting else CONNECTIONS
     agent = format_user_agent(__version__, connection.author or find_author())

@@ -21,7 +21,8 @@ _EVENTS_PER_YIELD = 100  # events after which others of the loop have their turn
 class AsyncSubscription:
     """One task's bounded queue of changes, which holds only the latest pending change of each object.
 
-    When more objects than that changed, the queue is emptied and `lagged` counts it: the reader reads the store again.
+    If more than `limit` objects have changed, the queue is emptied and `lagged` is incremented. The reader must then read the
+    store again.
     """
 
     def __init__(self, limit: int) -> None:

@@ -73,9 +73,10 @@ _MIN_WAKE_INTERVAL, _LINGER = 0.01, 0.02
 
 
 class Subscription:
-    """A subscriber's own queue: at most one waiting change for each object, the latest, and at most `limit` objects.
+    """One subscriber's queue of changes, which holds only the latest pending change of each object.
 
-    When more objects than that changed, the queue is emptied and `lagged` counts it: the reader reads the store again.
+    If more than `limit` objects have changed, the queue is emptied and `lagged` is incremented. The reader must then read the
+    store again.
     """
 
     def __init__(self, limit: int) -> None:

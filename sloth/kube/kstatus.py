@@ -1,7 +1,7 @@
 """Determines from an object alone whether the object has reached the state that its spec describes.
 
-Rules and their order: kubernetes-sigs/cli-utils, pkg/kstatus (README.md, status/core.go). A Job that has begun counts as
-current there; here it is in progress until it completes, since who waits for a Job waits for its end.
+The rules and their order are those of kubernetes-sigs/cli-utils, pkg/kstatus (README.md, status/core.go). kstatus counts a
+started Job as current. Here a Job is in progress until it completes, because a caller that waits for a Job wants the Job to end.
 """
 
 from __future__ import annotations

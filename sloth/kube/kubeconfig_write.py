@@ -1,7 +1,7 @@
 """Changes a kubeconfig atomically and under kubectl's lock, and preserves the file's encoding, mode and ownership.
 
-The lock (client-go: tools/clientcmd/config.go) is a file beside it with `.lock` at its end, so that neither loses what the other
-writes.
+The lock is a file beside the kubeconfig with the suffix `.lock` (client-go: tools/clientcmd/config.go). The lock keeps sloth and
+kubectl from overwriting each other's changes.
 """
 
 from __future__ import annotations

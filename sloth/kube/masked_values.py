@@ -1,4 +1,4 @@
-"""Refuses to write what sloth prints in place of a hidden value."""
+"""Refuses to write a mask to the cluster. A mask is the placeholder that sloth prints in place of a secret value."""
 
 from __future__ import annotations
 

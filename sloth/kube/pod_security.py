@@ -1,7 +1,8 @@
-"""Which workloads the Pod Security Standard `restricted` would refuse, before any API server enforces it.
+"""Finds the workloads that the Pod Security Standard `restricted` would refuse, before any API server enforces it.
 
-The API server's own dry run sees only pods that exist, and names one of all that fail alike. The rules: kubernetes.io, "Pod
-Security Standards", for Linux pods; tests/kube/addons/test_pod_security.py holds them to a real server's verdict.
+The API server's own dry run sees only existing pods, and names only one of the pods that fail in the same way. The rules are from
+kubernetes.io, "Pod Security Standards", for Linux pods. tests/kube/addons/test_pod_security.py compares the rules with a real
+server's verdict.
 """
 
 from __future__ import annotations

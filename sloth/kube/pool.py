@@ -1,7 +1,8 @@
 """Pools clients for reuse: one for each combination of cluster and credentials, shared by all threads.
 
-A client leaves the pool when nobody used it for a while, when it is old (what it knows of kinds and TLS is then read again), when
-the pool is full, and when its requests keep failing; it is closed when the last of those who have it gives it back.
+A client is evicted when it has been idle for a while, when the pool is full, or when its requests keep failing. An old client is
+evicted too, so that the server's kinds and the TLS settings are read again. An evicted client is closed when its last borrower
+returns the client.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ class _PooledClient:
 
 @dataclass(slots=True)
 class Counts:
-    """What the pool did so far."""
+    """The pool's statistics: how many clients were reused, created and evicted."""
 
     hits: int = 0
     made: int = 0

@@ -45,9 +45,9 @@ class Request(msgspec.Struct, frozen=True):
 
     @property
     def repeatable(self) -> bool:
-        """Whether sending it twice does what sending it once does, so that a broken connection may be followed by a retry.
+        """Whether the request is idempotent, so that it may be retried after a broken connection.
 
-        A server-side apply is; other patches and creations are not (RFC 9110, 9.2.2; RFC 5789, 2).
+        A server-side apply is idempotent; other patches and creations are not (RFC 9110, 9.2.2; RFC 5789, 2).
         """
         return self.method in {"GET", "PUT", "DELETE"} or self.headers.get("Content-Type") == APPLY_PATCH
 

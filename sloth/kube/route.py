@@ -19,7 +19,8 @@ class Route(Protocol):
     def dial(self, seconds: float) -> socket.socket:
         """Return a blocking stream socket of any family, which the caller closes. `seconds` is the timeout of one attempt.
 
-        Raises SlothError (no way there: asking again at once is no use), OSError (failed: may be tried again).
+        Raises SlothError if there is no route to the server, so that an immediate retry is useless. Raises OSError if the attempt
+        failed and may be retried.
         """
 
     def failed(self, why: str) -> None:

@@ -1,6 +1,7 @@
 """Provides an httpx2 transport for the async client that gets its connections from a `Route`.
 
-httpx2 takes no network backend, httpcore2 below it does; so the pool of a finished transport is given another backend.
+httpx2 accepts no custom network backend, but the underlying httpcore2 does. So the backend is replaced in the connection pool of
+an already built transport.
 """
 
 from __future__ import annotations

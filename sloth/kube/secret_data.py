@@ -1,4 +1,4 @@
-"""The values of a Secret as the API server stores them."""
+"""Converts a Secret's values between `stringData` and `data`, the field in which the API server stores the values."""
 
 from __future__ import annotations
 

@@ -38,7 +38,10 @@ def strategic_merge(item: Mapping[str, Any], patch: Any, shape: MergeSchema | No
 
 
 def find_directives(value: Any, path: str = "") -> Iterator[str]:
-    """Yield the path of each directive. In a patched object they are left where the patch had nothing to merge with."""
+    """Yield the path of each patch directive, such as `$patch`.
+
+    A patched object still contains directives where the patch had nothing to merge with.
+    """
     if isinstance(value, Mapping):
         for name, inner in value.items():
             if name.partition("/")[0] in (_PATCH, _RETAIN, _ORDER, _DELETE):

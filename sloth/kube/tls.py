@@ -18,8 +18,9 @@ from sloth.model.secret import Secret
 def create_trust_context(authorities: bytes) -> ssl.SSLContext:
     """Create a context that trusts `authorities`, or else the system's CAs, as Go does. Raises ValueError for invalid PEM.
 
-    Python 3.13 and later refuse authorities without key identifiers (VERIFY_X509_STRICT), such as those of EKS; Go never did.
-    And for Go each certificate that is named is an authority, also one that another one signed; unreadable ones are passed over.
+    Python 3.13 and later refuse CAs without key identifiers (VERIFY_X509_STRICT), such as the CAs of EKS, whereas Go accepts such
+    CAs. Go also trusts every given certificate as a CA, even a certificate that another CA signed, and skips unreadable
+    certificates.
     """
     named = [each.decode("ascii", "backslashreplace") for each in split_certificates(authorities)]
     try:

@@ -99,7 +99,7 @@ class Watch:
     def feed(self, data: bytes) -> list[Event]:
         """Parse any chunk of the stream into events. Raises ApiError (the server ends the watch), ConnectError (bad frame).
 
-        What was told before the frame that is wrong is given first; `check` raises then.
+        The events before a bad frame are returned first, and the next `check` raises the error.
         """
         self.check()
         return self._events(self._lines(data))

@@ -102,7 +102,7 @@ def require_recorded_cluster(cluster: Cluster) -> None:
 
 @dataclass(frozen=True)
 class DecideLayout:
-    """A phase that computes the next layout, checks it with the cloud, gets it confirmed, and saves it."""
+    """A phase that computes the cluster's next pool layout, validates it with the cloud, asks for confirmation and saves it."""
 
     make_seed: Callable[[], Secret]
     to_replace: Collection[str] = ()

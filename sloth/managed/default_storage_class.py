@@ -21,7 +21,10 @@ _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 @dataclass(frozen=True)
 class EncryptDefaultClass:
-    """A phase that makes the copy the default. The original class stays for the PVCs that name it."""
+    """A phase that makes an encrypted copy of the service's StorageClass the default.
+
+    The original class stays for the PVCs that refer to it.
+    """
 
     title: str = "Default StorageClass"
 

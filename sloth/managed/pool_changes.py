@@ -127,9 +127,9 @@ def _needs_replace_error(pool: str, fields: list[str]) -> ConfigError:
 
 
 def _check_inner_pool_rotation(spec: ClusterSpec, pool: PoolSpec, fixed: list[str], *, agreed: bool) -> None:
-    """Check that the cluster's built-in pool can get new nodes.
+    """Check that the nodes of the cluster's built-in pool can be replaced.
 
-    That pool cannot exist twice, so its pods must move to other pools.
+    The old and the new built-in pool cannot exist at the same time, so the pods must move to other pools.
     """
     summary = f"pool {pool.name} is part of the cluster"
     if not fixed:

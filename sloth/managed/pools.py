@@ -86,9 +86,9 @@ def await_pools(cluster: Cluster, pools: Sequence[NodePool]) -> PhaseRun:
 
 
 def _check_disk_zones(client: Client, groups: Collection[str], staying: Sequence[NodePool]) -> None:
-    """Check that the disks used by the pools in `groups` are in zones that keep a pool.
+    """Check that every disk used by the pools in `groups` is in a zone that will still have a pool.
 
-    A remaining pool counts in all its zones, because it can grow there.
+    A remaining pool counts in all of its zones, because the pool can add nodes there.
     """
     joins = [
         Join(name=f"{pool.name} in {zone}", labels=pool.labels, taints=pool.taints, location=zone)

@@ -1,4 +1,4 @@
-"""Tokens for the API of a managed cluster: for sloth's own client, and for kubectl's exec entry."""
+"""Obtains and caches API tokens of a managed cluster, for sloth's own client and for kubectl's exec plugin."""
 
 from __future__ import annotations
 
@@ -87,9 +87,10 @@ class _InProcessExecPlugin(ExecPlugin, frozen=True, kw_only=True):
     issued: list[float] = msgspec.field(default_factory=list)  # when this connection got new tokens
 
     def answer(self, *, refused: bool) -> tuple[Secret, float]:
-        """Return a token and its expiry. A refused old token may have ended with its session, and is replaced.
+        """Return a token and its expiry time.
 
-        A refused new token belongs to the wrong principal.
+        If the server rejected an old token, the token is replaced, because its session may have ended. If the server rejected a
+        new token, the token belongs to the wrong principal, and ApiError is raised.
         """
         if refused:
             self.tokens.forget()

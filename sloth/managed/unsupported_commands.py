@@ -1,6 +1,6 @@
-"""Lists the operations that need nodes that sloth runs itself, and the alternatives on a managed cluster.
+"""Lists the operations that work only on nodes that sloth manages, and their alternatives on a managed cluster.
 
-A command that declares none of these is refused too, as soon as it asks for machines (`RunContext.machines`).
+A command that declares none of these operations is also refused, as soon as the command accesses `RunContext.machines`.
 """
 
 from __future__ import annotations

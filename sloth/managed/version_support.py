@@ -1,4 +1,4 @@
-"""The fee of a control plane, and the end of its version's standard support."""
+"""Looks up the fee for a managed control plane, and the end of standard support for its Kubernetes version."""
 
 from __future__ import annotations
 

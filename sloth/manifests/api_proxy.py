@@ -31,9 +31,8 @@ _IDLE_TIMEOUT = 60.0  # seconds that a connection may be silent
 def serve_api(client: Client, coming: Sequence[Object] = (), log: ResponseLog | None = None) -> Iterator[str]:
     """Run the proxy and yield its URL.
 
-    The kinds of the CustomResourceDefinitions in `coming` are listed as if they were already installed.
-
-    Raises the client's first failure at the end: Helm passes over some, and would render for half a cluster.
+    The kinds of the CustomResourceDefinitions in `coming` are listed as if they were already installed. On exit, raises the
+    client's first failure, because Helm ignores some failures and would render the chart from incomplete cluster data.
     """
     proxy = _Proxy(client, coming, log)
     with socket.create_server(("127.0.0.1", 0)) as listener:

@@ -1,4 +1,4 @@
-"""A chart of an addon, rendered by Helm."""
+"""Renders the chart of an addon with Helm."""
 
 from __future__ import annotations
 

@@ -24,9 +24,10 @@ def hash_json(value: object) -> str:
 
 
 def chart_digest(files: Mapping[str, bytes], values: object) -> str:
-    """Hash the files and values that determine a chart's objects. A changed digest causes an upgrade, which renews random values.
+    """Hash the files and values that determine a chart's objects.
 
-    If a template does read a file that is left out here, its output changes, and that is an upgrade too.
+    A changed digest causes an upgrade, which regenerates random values. If a template reads a file that the digest omits, a
+    change to that file changes the rendered output, which also causes an upgrade.
     """
     code = b"\n".join([*(files[x] for x in files if _TEMPLATE.fullmatch(x) or _PARSED.fullmatch(x)), json.dumps(values).encode()])
     reads_files = _READS_FILES.search(code) is not None

@@ -114,9 +114,9 @@ class Downloads:
             self._pull_with_login(chart, options, target)
 
     def _pull_with_login(self, chart: str, options: list[str], target: Path) -> None:
-        """Pull a chart with a login.
+        """Pull a chart from a repository that requires a login.
 
-        Helm takes a password only from its list of repositories, or as an argument, which other users can read.
+        Helm accepts a password only from its repository list or as a command-line argument, and other users can read arguments.
         """
         login = self._find_web_login(chart)
         if login is None:

@@ -24,9 +24,10 @@ Files = Iterator[tuple[str, bytes]]
 
 
 def read_chart(chart: Path, *, shared_folder: bool = False) -> dict[str, bytes]:
-    """Map each path in a chart's directory or archive to its content, skipping hidden directories. Raises KubernetesError.
+    """Map each path in a chart's directory or archive to its content, skipping hidden directories.
 
-    `shared_folder`: it also has the spec, and so perhaps plans and logs. Then only Helm's usual files count.
+    `shared_folder` means that the directory also holds the spec, and therefore perhaps plans and logs. In that case only Helm's
+    standard files are read. Raises KubernetesError.
     """
     reader = _Reader()
     try:

@@ -1,4 +1,4 @@
-"""The values that the spec gives a chart: files first, then its own values, then secrets."""
+"""Merges the values that the spec gives a chart: first the values files, then inline values, then secrets."""
 
 from __future__ import annotations
 

@@ -95,10 +95,11 @@ def dry_run(
     mirror: str = "",
     log: ResponseLog | None = None,
 ) -> bytes:
-    """Run `install`, `upgrade` or `template` so that templates see the cluster, if there is one. Raises SlothError.
+    """Run Helm's `install`, `upgrade` or `template` so that templates can query the cluster, if a cluster exists.
 
-    With its memory driver Helm takes the `previous` releases from a file, and neither validates objects nor asks who owns them
-    (pkg/cmd/root.go, `loadReleasesInMemory`). sloth does both, and knows which kinds are `coming`.
+    With the memory driver, Helm reads the `previous` releases from a file, and checks neither the validity nor the ownership of
+    objects (pkg/cmd/root.go, `loadReleasesInMemory`). sloth makes both checks itself, and knows which kinds are about to be
+    installed (`coming`). Raises SlothError.
     """
     from sloth.manifests.api_proxy import serve_api
 

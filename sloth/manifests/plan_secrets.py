@@ -1,4 +1,4 @@
-"""Lets a pull request's job plan without the values of secrets, and lets the merge apply exactly that plan."""
+"""Lets a pull request's CI job create a plan without secret values, and lets the job after the merge apply that plan."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ class SecretRequired(CredentialsError):
 
 @dataclass(frozen=True, kw_only=True)
 class PlanSecrets:
-    """Decides what happens to an addon's secret that a plan cannot read, or could not read when it was saved.
+    """Handles addon secrets that cannot be read during planning, or could not be read when the plan was saved.
 
-    A `new` secret gets a stand-in in the dry run, and its real value in the run that applies the plan. A `kept` secret of an
+    A `new` secret gets a placeholder in the dry run, and its real value in the run that applies the plan. A `kept` secret of an
     application or an environment keeps its value in the cluster in both runs.
     """
 

@@ -1,7 +1,8 @@
-"""Manifests rendered by `kustomize build` (or `kubectl kustomize`) and `helm template`.
+"""Renders manifests with `kustomize build` (or `kubectl kustomize`) and `helm template`.
 
-The command lines are those of kustomize 5 (`kustomize build --help`), kubectl 1.36 and Helm 3 and 4 (helm.sh/docs, "helm
-template"). Hooks and tests belong to Helm's life cycle and are omitted; charts of addons have one (`chart`).
+The command lines follow kustomize 5 (`kustomize build --help`), kubectl 1.36, and Helm 3 and 4 (helm.sh/docs, "helm template").
+Hooks and tests belong to Helm's release life cycle and are omitted. The charts of addons do have that life cycle (see
+`HelmChart`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Encrypts the Secrets in plans and in the apply history with the key of the records."""
+"""Encrypts the Secrets in plans and in the apply history with the key that encrypts the state."""
 
 from __future__ import annotations
 
@@ -45,11 +45,9 @@ class KeySeal:
 
 
 class RecordSeal(KeySeal):
-    """Encrypts addon histories with a `seed` from the cluster's record, so that they survive a change of passphrase.
+    """Encrypts addon histories with a `seed` from the cluster's state, so that they survive a change of passphrase.
 
     Also decrypts data that earlier versions encrypted with the user's key.
-
-    It also opens what was sealed with the user's key, as earlier versions did.
     """
 
     def __init__(self, root: Path, seed: Callable[[], Secret | None]) -> None:

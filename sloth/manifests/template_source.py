@@ -1,4 +1,4 @@
-"""Reads the secrets and files of an entry that uses a template, and renders it."""
+"""Renders an addon entry that uses a template, after reading the entry's secrets and files."""
 
 from __future__ import annotations
 

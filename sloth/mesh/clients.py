@@ -23,7 +23,7 @@ HEADER = "# Written by `sloth mesh client`"
 
 @dataclass(frozen=True, kw_only=True)
 class Client:
-    """A client of the spec, and what the record knows of its file."""
+    """A WireGuard client from the spec, with the saved information about the client's configuration file."""
 
     name: str
     public_key: str
@@ -63,7 +63,7 @@ def entry_endpoint(machine: Machine, port: int) -> str:
 
 
 def describe_clients(cluster: Cluster) -> list[Client]:
-    """Compare what was last written into each client's file with the cluster."""
+    """Describe each client, and compare the last configuration file written for the client with the current cluster."""
     return [_describe_client(client, cluster) for client in cluster.spec.mesh.clients]
 
 

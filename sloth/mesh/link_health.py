@@ -33,7 +33,7 @@ class BadPair:
 
 @dataclass(frozen=True, kw_only=True)
 class LinkState:
-    """What the nodes of this cluster know of one link."""
+    """The connectivity of one link to another cluster, as reported by the nodes of this cluster."""
 
     link: Link
     connected: int  # pairs

@@ -47,7 +47,7 @@ def transit_range(cluster: str, services: str) -> IPv4Network:
 
 @dataclass(frozen=True)
 class Link:
-    """An entry of `spec.mesh.links`, with what is known of its cluster."""
+    """An entry of `spec.mesh.links`, with the description of the linked cluster."""
 
     spec: LinkSpec
     other: LinkedCluster
@@ -115,9 +115,10 @@ def list_active_links(spec: ClusterSpec, record: Record) -> list[Link]:
 def check_links(
     spec: ClusterSpec, record: Record, links: Sequence[Link], networks: Iterable[str] = (), hosts: Iterable[Machine] = ()
 ) -> None:
-    """Raise ConfigError if a link would take an address or a key that is in use.
+    """Raise ConfigError if a link would use an address or a key that is already in use.
 
-    `networks` are those of the providers. `hosts` are the existing ones, with their real addresses: the spec may have aliases.
+    `networks` are the providers' networks. `hosts` are the existing hosts with their real addresses, because the spec may name
+    hosts by alias.
     """
     own = {"pods": spec.network.pods, "Services": spec.network.services, "mesh": spec.mesh.cidr}
     taken = {IPv4Network(text): f"the {what} of {spec.name}" for what, text in own.items()}

@@ -1,9 +1,11 @@
-"""Finds the mesh changes that joining or leaving nodes cause, without rendering and comparing the files of all other pairs.
+"""Finds the peer changes that joining or leaving nodes cause, without rendering and comparing all other peer files.
 
-A pair's files depend only on the inputs of its two nodes. Each node notes the digest of the view from which its files were made,
-and that of its own inputs in that view. So two nodes that have noted the same view, and whose own inputs are still the same, have
-the right files of each other. They also have the same peers, which only one of them needs to list.
-The note also names the view before, so that an interrupted change is continued as cheaply.
+The peer files of two nodes depend only on the inputs of these two nodes. Each node stores two digests: of the mesh view from
+which its files were generated, and of its own inputs in that view. If two nodes have stored the same view digest and their own
+inputs are unchanged, their peer files for each other are correct. Both nodes also have the same peers, so only one node needs to
+list the peers.
+
+Each node also stores the previous view's digest, so that an interrupted change resumes just as cheaply.
 """
 
 from __future__ import annotations
@@ -64,7 +66,10 @@ def group_outdated_nodes(view: MeshView, notes: Mapping[str, str]) -> list[Group
 
 
 def find_peer_changes(view: MeshView, group: Group, have: Mapping[str, str]) -> PeerChanges | None:
-    """Derive a group's changes from the files of its first node (peer name -> SHA-256). None unless peers came or went."""
+    """Derive a group's peer changes from `have`, the peer files of its first node (peer name -> SHA-256).
+
+    Return None unless peers were added or removed.
+    """
     members = group.updated.union(node.name for node in group.nodes)
     wanted = peer_files(group.nodes[0], view)
     others = [node for node in view.nodes if node.name in wanted and node.name not in members]

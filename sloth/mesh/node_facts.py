@@ -59,9 +59,10 @@ def has_foreign_address(machine: Machine, fact: Facts) -> bool:
 
 
 def find_new_address(machine: Machine, fact: Facts) -> str:
-    """Return the address that seems to have replaced the one in the spec; "" if there is none.
+    """Return the host address that seems to have replaced the address in the spec, or "" if there is none.
 
-    It is of the same kind: a host with a public address in the spec and a private one of its own is behind NAT.
+    Both addresses must be of the same kind, because a host with a public address in the spec and a private address on its
+    interface is behind NAT.
     """
     if not has_foreign_address(machine, fact):
         return ""

@@ -142,9 +142,11 @@ def find_outdated_peer_files(wanted: Mapping[str, str], have: Mapping[str, str])
 
 
 def apply_peers(layout: Layout, inputs: str) -> Do:
-    """Apply the files: with `wg syncconf` if the interface is up, so that unchanged peers are not affected.
+    """Return the step that applies the peer files.
 
-    `inputs` is the node's note. The script of an older sloth, on a node that the autoscaler leaves alone, cannot note it.
+    If the interface is up, the step uses `wg syncconf`, so that unchanged peers are not affected. `inputs` holds the digests that
+    the node stores afterwards. A node that the autoscaler leaves alone may have the script of an older sloth, which cannot store
+    the digests.
     """
     why = "{ systemctl --no-pager status sloth-mesh | head -n 5; journalctl -u sloth-mesh -n 15 --no-pager -o cat; } >&2"
     return Do(
@@ -159,9 +161,10 @@ def apply_peers(layout: Layout, inputs: str) -> Do:
 
 
 def apply_if_cut_off(relay_address: str) -> Do:
-    """Let the node apply its files by itself if it loses the node through which sloth reaches it.
+    """Return the step that makes a node apply its peer files by itself if the node loses contact with sloth's relay.
 
-    With a new key or port, the end that changes first cuts the pair, and the order to follow could not arrive any more.
+    When a key or port changes, the first node to apply the change disconnects the pair, so sloth's command could no longer reach
+    the second node.
     """
     script = f"""for _ in $(seq {_APPLY_PENDING_POLLS}); do
   ping -n -q -c 1 -i 0.2 -w 2 {relay_address} || {{ rm {_APPLY_PENDING_MARKER} && {SCRIPT} sync; exit; }}
@@ -202,9 +205,10 @@ def stop_mesh(layout: Layout) -> Do:
 
 
 def stop_after_removal(layout: Layout, folder: str) -> Do:
-    """Like `stop_mesh`, but leave the interface until a few seconds after `folder` is deleted: sloth's session runs through it.
+    """Like `stop_mesh`, but keep the interface until a few seconds after `folder` is deleted.
 
-    Without the private key's file, the unit's end spares the interface. `ip` starts now, because its package may be removed.
+    sloth's session runs through the interface. Once the private key file is deleted, stopping the unit leaves the interface up.
+    The `ip` process starts immediately, because its package may be removed later.
     """
     index = f"/sys/class/net/{layout.interface}/ifindex"
     script = f"""ours=$(cat {index}) || exit

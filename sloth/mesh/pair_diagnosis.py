@@ -32,7 +32,7 @@ class Seen:
 
 @dataclass(frozen=True, kw_only=True)
 class Report:
-    """The report of one node."""
+    """One node's report on the connectivity to its peers."""
 
     public_key: str = ""
     peers: Mapping[str, Seen] = field(default_factory=dict)
@@ -42,7 +42,7 @@ class Report:
 
 @dataclass(frozen=True, kw_only=True)
 class PairEnd:
-    """One end of a pair and its view of the other (None = not tested)."""
+    """One node of a pair, with its test result for the other node (`seen` is None if not tested)."""
 
     name: str
     key: str  # the public key that its peers were given

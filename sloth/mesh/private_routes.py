@@ -16,8 +16,8 @@ _ATTEMPTS = 20
 def leave_private_routes(node: Node, view: MeshView, facts: Facts) -> Do | None:
     """Return the step that moves the node's peers off their former private routes, or None if no such route was removed.
 
-    New files are not enough: WireGuard answers to where the last packet came from, so one packet on the old way brings a busy
-    pair back there. It would then fall silent on the day when that network is taken down.
+    New peer files are not enough: WireGuard replies to the source of the last packet, so one packet on the old route moves a busy
+    pair back to that route. The pair would then lose its connection when the private network is shut down.
     """
     former_ways = facts.below("mesh.private_way.")
     if not former_ways:

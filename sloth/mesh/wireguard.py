@@ -37,7 +37,7 @@ _PADDING = 16  # bytes: WireGuard pads packets to a multiple of it
 
 @dataclass(frozen=True, kw_only=True)
 class MeshView:
-    """All inputs of peer files. `keys`: node name -> public key; a node without one is not a peer yet."""
+    """All inputs of the peer files. `keys` maps node names to public keys; a node without a key is not a peer yet."""
 
     nodes: Sequence[Node]
     keys: Mapping[str, str]

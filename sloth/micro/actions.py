@@ -51,14 +51,17 @@ class Query:
 
 @dataclass(frozen=True)
 class Body:
-    """`Annotated[str, Body()]`: the argument is the body, though its type is simple."""
+    """Marks an argument of a simple type as the request body: `Annotated[str, Body()]`."""
 
     max_bytes: int | None = field(default=None, kw_only=True)  # in place of the class's `max_body_bytes`
 
 
 @dataclass(frozen=True)
 class Form:
-    """`Annotated[str, Form()]`: the argument is a field of an HTML form. A Struct or dataclass takes one for each of its own."""
+    """Marks an argument as a field of an HTML form: `Annotated[str, Form()]`.
+
+    A Struct or dataclass reads one form field for each of its own fields.
+    """
 
     name: str = ""
     max_bytes: int | None = field(default=None, kw_only=True)  # of the whole form

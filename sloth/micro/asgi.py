@@ -50,7 +50,10 @@ async def respond(scope: Scope, send: Send, status: int, headers: Headers, body:
 async def respond_fault(
     scope: Scope, send: Send, fault: Fault, kept: Sequence[tuple[bytes, bytes]] = (), own_body: bytes | None = None
 ) -> None:
-    """Send an error. The fault's headers win over those `kept`. `own_body` is JSON in place of the problem details."""
+    """Send an error response.
+
+    The fault's headers override the headers in `kept`. `own_body` is a JSON body that replaces the problem details.
+    """
     headers = {"content-type": "application/json" if own_body else PROBLEM_TYPE, "cache-control": "no-store"}
     if fault.status == 401 and b"www-authenticate" not in dict(kept):
         headers["www-authenticate"] = "Bearer"

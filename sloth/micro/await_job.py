@@ -1,6 +1,6 @@
-"""`python -m sloth.micro.await_job NAME` holds a pod back until that Job of its namespace is complete.
+"""`python -m sloth.micro.await_job NAME` delays a pod's start until the Job NAME in the pod's namespace is complete.
 
-Plain manifests use it for their migration, because `kubectl apply` creates everything at once.
+Plain manifests use this module to wait for their migration, because `kubectl apply` creates all objects at once.
 """
 
 from __future__ import annotations

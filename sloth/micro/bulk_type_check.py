@@ -1,7 +1,7 @@
-"""A quick test that all items of a list are exactly of their declared type, and so can be encoded as they are.
+"""Checks quickly that all items of a list have exactly their declared type, and so can be encoded without conversion.
 
-The test is generated source, as in `dataclasses`: a call for each field of each row would cost several times the encoding.
-It may say no for a right value, which `shapes` then looks at closely.
+The check is generated source code, as in `dataclasses`, because a function call for each field of each row would cost several
+times as much as the encoding. The check may reject a valid value, which then gets the full, slower check.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ VALUE_TESTS = {float: "{0} * 0.0 == 0.0", Decimal: "{0}.is_finite()", dt.datetim
 
 
 def find_exact_class(info: Record) -> Any:
-    """The class whose instances msgspec encodes with the declared fields only.
+    """Return the record's class if msgspec encodes only the declared fields of its instances, or else None.
 
-    Of attrs' classes it sends all attributes, and of dataclasses a ClassVar that the instance has set.
+    msgspec encodes all attributes of an attrs class, and any ClassVar that a dataclass instance has set.
     """
     cls = find_class(info)
     has_class_variables = len(getattr(cls, "__dataclass_fields__", ())) > len(info.fields)

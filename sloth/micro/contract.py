@@ -1,4 +1,4 @@
-"""Reads the actions of a service class, and reports all mistakes in the class at once."""
+"""Reads the routes (actions) that a service class declares, and reports all mistakes in the class at once."""
 
 from __future__ import annotations
 

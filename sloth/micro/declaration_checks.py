@@ -168,9 +168,9 @@ def check_attribute(name: str, value: Any, settings: Collection[str]) -> str:
 
 
 def check_hook(name: str, defined: Collection[str]) -> str:
-    """Return why a hook with another framework's name would never run, or "".
+    """Return why a hook that is named as in another framework would never run, or "" if there is no problem.
 
-    Passes if sloth's own hook is defined, because that hook may call it.
+    The check passes if sloth's equivalent hook is defined, because sloth's hook may call the other hook.
     """
     ours = _FOREIGN_HOOKS.get(name)
     return f"would never run; use {ours}" if ours and ours not in defined else ""

@@ -71,10 +71,10 @@ class _Listener(NamedTuple):
 def on(
     kind: type[E], *, concurrency: int = 1, attempts: int = ATTEMPTS, every_replica: bool = False, group: str = ""
 ) -> Callable[[Callable[[S, E], R]], Callable[[S, E], R]]:
-    """Call this method for each event of type `kind`, on one replica or on all, with up to `concurrency` events at once.
+    """Subscribe the decorated method to events of type `kind`, on one replica or on every replica.
 
-    JetStream sets an event aside after so many failed `attempts`. A renamed handler keeps its events with its former
-    `SERVICE.METHOD` as `group`.
+    Up to `concurrency` events are handled at once. After `attempts` failures, JetStream stores the event as failed. To keep the
+    pending events of a renamed handler, pass its former `SERVICE.METHOD` as `group`.
     """
     delivery = Delivery(concurrency=concurrency, attempts=attempts, every_replica=every_replica, group=group)
 

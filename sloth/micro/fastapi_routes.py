@@ -1,4 +1,7 @@
-"""Finds what FastAPI and Litestar do beyond their OpenAPI documents: converters, order, hidden routes, preflights, redirects."""
+"""Finds the routing behaviour of FastAPI and Litestar apps that their OpenAPI documents omit.
+
+This covers path converters, route order, hidden routes, CORS preflights and redirects.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Removes the gateway's identity headers from a request to an ASGI app, unless their origin is proven.
+"""Removes the gateway's identity headers from a request to an ASGI app, unless the request provably came from the gateway.
 
-Any other proxy passes on what its caller wrote. A request without proof is still served, because a rollout or a failure
-of DNS must not take the app down.
+Other proxies forward these headers as the caller wrote them. An unverified request is still served, because a rollout or a DNS
+failure must not take the app down.
 """
 
 from __future__ import annotations

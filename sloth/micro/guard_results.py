@@ -48,9 +48,8 @@ async def _run_guard(guard: Guard, is_predicate: bool, context: Context) -> None
 def _is_predicate(guard: Any, callers: tuple[object, ...] = ()) -> bool:
     """Return whether a guard allows a request by returning True.
 
-    None then refuses the request, as in `return key and key == "right"` without a key.
-
-    One that returns the result of a call is judged by the callee. The None of an unknown callee may be a missing row.
+    For such a guard, None refuses the request, as in `return key and key == "right"` without a key. A guard that returns the
+    result of a call is classified by the called function. If the called function is unknown, None may mean a missing row.
     """
     guard = inspect.unwrap(guard, stop=inspect.ismethod)
     if isinstance(guard, partial):

@@ -1,6 +1,7 @@
-"""Where a request carries its token, and whether a page of another site forged it.
+"""Finds the login token in a request, and detects cross-site request forgery.
 
-gateway/envoy/login.lua decides the same for the gateway. tests/micro/real/test_gateway_login.py compares the two.
+gateway/envoy/login.lua implements the same logic for the gateway. tests/micro/real/test_gateway_login.py compares the two
+implementations.
 """
 
 from __future__ import annotations

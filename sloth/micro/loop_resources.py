@@ -1,7 +1,8 @@
-"""Connections and background tasks that last as long as their event loop.
+"""Holds connections and background tasks that last as long as their event loop.
 
-A client is created at import time and may be used by one loop after the other, so it holds nothing itself. `asyncio.run` and
-test runners cancel all tasks when a loop ends: one of those tasks closes everything here.
+A client is created at import time and may be used by several loops in turn, so the client holds no resources itself.
+`asyncio.run` and test runners cancel all tasks when a loop ends, and one of the cancelled tasks then closes all resources of the
+loop.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Lets an ASGI app own a path prefix, and keeps requests through that prefix away from handlers that have their own rules.
+"""Lets an ASGI app own a path prefix, and stops requests through that prefix from reaching handlers with their own rules.
 
-The gateway cannot know every spelling that leads to a handler: `root_path`, converters and middleware add their own. During
-a rollout it also has the routes of another version. So the process that has the handler decides.
+The gateway cannot know every path that leads to a handler, because `root_path`, converters and middleware add further paths.
+During a rollout, the gateway also has the routes of another version. Therefore the process that has the handler decides.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Routes as data: services produce them, the gateway consumes them."""
+"""Defines and validates the data that describes a route. Services declare routes, and the gateway serves them."""
 
 from __future__ import annotations
 

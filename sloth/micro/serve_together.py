@@ -1,6 +1,6 @@
 """`python -m sloth.micro.serve_together NAME module:Name=PORT ...` serves a project's services for `sloth micro run`.
 
-They share one event loop, and so the broker `memory`: events need no server on a laptop. Calls still go over HTTP.
+The services share one event loop, and therefore the `memory` broker, so events need no server on a laptop. Calls still use HTTP.
 """
 
 from __future__ import annotations

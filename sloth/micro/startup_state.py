@@ -1,4 +1,7 @@
-"""Tracks whether this process's services are starting. Their calls then wait for the callee, which may be starting too."""
+"""Tracks whether this process's services are starting.
+
+During start-up, an outgoing call waits for the called service, which may also be starting.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The threads in which `def` handlers and providers run.
+"""Provides the threads in which `def` handlers and providers run.
 
-A request takes its thread before its first provider, and keeps it until the last has ended. So whoever holds a database's
-connection never waits for a thread, while the threads wait for a connection.
+A request takes its thread before its first provider starts, and keeps the thread until its last provider ends. This prevents a
+deadlock in which a request holds a database connection and waits for a thread, while all threads wait for a connection.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _running = threading.local()  # `job`, in the threads of this module
 
 
 def is_blocking(function: Any) -> bool:
-    """Whether a function is a plain `def`, and so is all that it wraps."""
+    """Return whether a function and every function that it wraps are plain `def` functions."""
     return not _is_async(inspect.unwrap(function, stop=_is_async))
 
 

@@ -1,4 +1,4 @@
-"""The JWT guard, and the keys it trusts."""
+"""Defines the guard that verifies JWTs, and the keys that the guard trusts."""
 
 from __future__ import annotations
 
@@ -184,7 +184,10 @@ class JwtGuard:
 
 @dataclass(frozen=True)
 class TokenGuard:
-    """Verifies the token of `login` as SLOTH_AUTH_* describe. If it is `optional`, a request without one passes."""
+    """Verifies a request's token with the SLOTH_AUTH_* settings. `login` says where the request carries the token.
+
+    If `optional` is set, a request without a token is allowed.
+    """
 
     login: Login
     optional: bool = False

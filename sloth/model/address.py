@@ -29,9 +29,9 @@ class SshServer(NamedTuple):
 
 
 def find_duplicate_hosts(servers: Sequence[SshServer]) -> Iterator[tuple[int, int]]:
-    """Yield the indexes of an earlier and a later entry that may be one host.
+    """Yield the indexes of an earlier and a later entry that may be the same host.
 
-    Two homes can have a host at the same address. Only different keys prove that.
+    Hosts in two home networks can have the same address. Only different host keys prove that they are different hosts.
     """
     by_place: dict[tuple[str, int], list[int]] = {}
     for index, server in enumerate(servers):

@@ -20,7 +20,7 @@ Merge = Callable[[Any, Any], Any]  # sloth's JSON document and the cloud's -> sl
 
 @dataclass(frozen=True, kw_only=True)
 class Marks:
-    """Exceptions, by path, from the rule that sloth owns exactly what a program declares on a resource."""
+    """The property paths that are exceptions to the rule that sloth owns exactly the properties that a program declares."""
 
     defaults: Collection[str] = ()  # sloth's own choice where the spec is silent: kept if somebody changes it
     floors: Collection[str] = ()  # versions, which are never lowered
@@ -69,7 +69,10 @@ class AddedRule:
 
 @dataclass(frozen=True)
 class Addition:
-    """A resource that somebody attached to one of the cluster's resources. It may serve others, so it is reported and kept."""
+    """A resource that was attached to one of the cluster's resources outside sloth.
+
+    sloth reports and keeps the attached resource, because others may use it.
+    """
 
     kind: str  # one word: `listener`, `target`, `route`, `firewall`
     name: str  # by which people find it at the cloud

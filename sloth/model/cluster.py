@@ -112,7 +112,10 @@ class Cluster:
 
     @cached_property
     def silent_servers(self) -> tuple[str, ...]:
-        """Names of the unreachable joined control-plane nodes. While there is one, no other may restart."""
+        """The names of the joined control-plane nodes that are unreachable.
+
+        While such a node exists, no other control-plane node may restart.
+        """
         servers = {lease.name for lease in self.record.leases if lease.role == "control-plane"}
         return tuple(name for name in self.silent_members if name in servers)
 

@@ -13,10 +13,10 @@ _DIGITS = 16  # fits the shortest tags, those of Linode
 
 
 def get_cluster_id(record: Record | None) -> str:
-    """Return the cluster's id; "" before its first `up`.
+    """Return the cluster's ID, or "" before the first `up`.
 
-    It is a digest of a random key in the record. So a record from before ids gives the same one in a plan, in the run that
-    follows, and in every copy of the record.
+    The ID is a digest of a random key in the state. A state that predates cluster IDs therefore yields the same ID in a plan, in
+    the following run, and in every state replica.
     """
     if record is None:
         return ""

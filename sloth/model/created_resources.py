@@ -1,6 +1,7 @@
-"""The record's list of the resources that Pulumi has created at a cloud.
+"""Reads and updates the state's list of the resources that Pulumi has created at a cloud.
 
-It tells a resource from a copy with the same name and tags, also when the engine's state is lost or a `down` has emptied it.
+The list distinguishes a resource from a copy with the same name and tags, even if Pulumi's state is lost or `down` has emptied
+Pulumi's state.
 """
 
 from __future__ import annotations

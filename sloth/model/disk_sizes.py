@@ -55,7 +55,7 @@ def list_disks(fields: Mapping[str, Any]) -> dict[str, int]:
 
 
 def list_wanted_disks(sizing: Sizing, provider: Mapping[str, Any], pool: Mapping[str, Any]) -> dict[str, int]:
-    """Return the disks that these options of a provider and a pool ask for."""
+    """Return the disks and disk sizes that the provider's and the pool's options request."""
     if sizing.system_disk is None:
         return list_disks(pool)
     default = parse_gib(provider.get(sizing.system_disk.option) or sizing.system_disk.default)

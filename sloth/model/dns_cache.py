@@ -1,4 +1,4 @@
-"""Whether a cluster has the addon node-local-dns, to which its pod network and its mesh adapt."""
+"""Detects whether a cluster has the addon node-local-dns, which affects the pod network and the mesh."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The API's DNS name: the records to publish, and those that exist.
+"""Describes the planned and the existing DNS records for the name of the cluster's API.
 
-A TXT record next to the address names the owner, because records have no tags at most clouds. Nothing is changed or deleted at a
-name without it.
+A TXT record beside the address record names the owner, because most clouds cannot tag DNS records. sloth never changes or deletes
+the records of a name without this TXT record.
 """
 
 from __future__ import annotations

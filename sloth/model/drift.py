@@ -12,7 +12,7 @@ Layer = Literal["machines", "mesh", "host", "kubernetes", "addons", "manifests"]
 class Drifted:
     """A difference between the cluster and the spec, or the manifests in Git.
 
-    `what` is the fix that `sloth up` or `sloth reconcile` would apply, and `detail` is the difference, if known.
+    The field `what` is the fix that `sloth up` or `sloth reconcile` would apply, and `detail` is the difference, if known.
     """
 
     layer: Layer

@@ -110,10 +110,11 @@ def advance_rotation(now: Encryption) -> Encryption:
 
 
 def merge_after_restore(data: Encryption | None, now: Encryption | None) -> Encryption | None:
-    """Return the API servers' configuration after a restore of a backup that was encrypted with the configuration `data`.
+    """Return the API servers' encryption configuration after restoring a backup that was encrypted with `data`.
 
-    They read with the data's keys and write as in `now`. If these differ, a rotation rewrites everything and then removes the
-    data's keys. Each value names its key, so these keep their names; a key of `now` with the same name is renamed.
+    The servers read with the keys of `data` and write with the key of `now`. If the keys differ, a rotation rewrites all Secrets
+    and then removes the keys of `data`. Each stored value names its key, so the keys of `data` keep their names, and a key of
+    `now` with the same name is renamed.
     """
     if now is None or data == now:
         return data

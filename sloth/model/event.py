@@ -39,9 +39,9 @@ class HeldPod:
 
 
 class Activity(str):
-    """A progress note, which vanishes on a terminal. Other notes are results or announcements, and stay visible.
+    """A temporary progress note, which disappears from a terminal. Other notes are results or announcements, and stay.
 
-    It is a text, so that it passes through every function that takes one.
+    The class is a `str`, so that every function that accepts text also accepts an Activity.
     """
 
     __slots__ = ()

@@ -1,9 +1,9 @@
 """Decides where a guessable secret, such as a weak password, is masked while sloth works for the members of a team.
 
-A mask in a text that a member wrote, such as a name in an error or the log of their pod, would confirm a guess.
-So only the task or thread that has read a guessable secret masks it: no other can print it by accident.
-Even that one leaves members' words and the names of objects alone.
-The output of other programs may have both the secret and a guess, so there it is withheld whole.
+A mask in text that a member wrote, such as a name in an error or a pod's log, would confirm the member's guess. Therefore only
+the task or thread that has read a guessable secret masks the secret; no other task can print the secret by accident. Even that
+task does not mask members' own words or the names of objects. The output of other programs may contain both the secret and a
+guess, so such output is withheld entirely.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The names of container images."""
+"""Checks whether a text is a valid container image reference."""
 
 import re
 

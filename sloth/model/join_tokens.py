@@ -1,6 +1,7 @@
-"""The rotation of join tokens that are stored on every node.
+"""Tracks the rotation of the join tokens that are stored on every node.
 
-The record has them before a node applies them, so that a run can be interrupted anywhere; afterwards only nodes have them.
+The new tokens are saved in the state before any node applies them, so that a run can be interrupted at any point. After the
+rotation, only the nodes have the tokens.
 """
 
 from __future__ import annotations

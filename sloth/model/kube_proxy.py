@@ -1,4 +1,4 @@
-"""`spec.network.kubeProxy`."""
+"""Defines the kube-proxy settings in `spec.network.kubeProxy`."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from sloth.model.step import Step
 
 @dataclass(frozen=True, kw_only=True)
 class NodeState:
-    """Describes what a restore sets aside on a node, and puts back if it fails."""
+    """Describes the files that a restore moves aside on a node, and moves back if the restore fails."""
 
     # Shell patterns of small files and folders. They go in this order and return in the reverse one, so those without which
     # no service starts come first.

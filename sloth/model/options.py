@@ -20,7 +20,7 @@ OVERLAY_FOLDER = "sloth.d"
 
 @dataclass(frozen=True)
 class Environment:
-    """An overlay that selects another cluster than the files before it."""
+    """An overlay file that selects a different cluster than the preceding spec files."""
 
     file: str = ""
     label: str = ""  # the overlay's name in sloth.d, or else its cluster's name

@@ -31,7 +31,7 @@ class Deletion:
 
 @dataclass(frozen=True, kw_only=True)
 class Evidence:
-    """What is known about the cluster at one cloud, apart from the survey."""
+    """The saved facts that help to decide which resources at one cloud belong to the cluster, besides the cloud's listing."""
 
     cluster_id: str = ""
     reserved: bool = False  # the record has machines here, so the cluster's names were free when it was created
@@ -85,7 +85,7 @@ class Owners:
 
     @property
     def name_is_taken(self) -> bool:
-        """Whether somebody else uses the name where this cluster has nothing of its own."""
+        """Whether another owner uses the cluster's name at a cloud where this cluster has no resources of its own."""
         return bool(self.namesakes) and all(item.reusable for item in self.ours)
 
     def list_untouchable_in(self, parent: Found) -> list[Found]:
@@ -141,8 +141,8 @@ def matches_kubernetes_handle(item: Found, handles: Iterable[str]) -> bool:
 def matches_declared_resource(declared: Mapping[str, object], live: Mapping[str, object]) -> bool:
     """Return whether a live resource that has no tags is the resource that sloth declared.
 
-    The ids of most contain that of a resource of ours. Google's are mere names, so description and network must match; it
-    returns a network as a link that ends with the id.
+    The IDs of most untagged resources contain the ID of one of the cluster's resources. Google's IDs are only names, so the
+    description and the network must also match. Google returns a network as a link that ends with the network's ID.
     """
     if "description" in declared and live.get("description") != declared["description"]:
         return False
@@ -179,7 +179,7 @@ def classify_by_owner(found: Sequence[Found], evidence: Evidence) -> Owners:
 
 
 class _OwnerClassifier:
-    """Weighs the evidence for each resource of one survey."""
+    """Decides the owner of each resource that was found at one cloud."""
 
     def __init__(self, found: Sequence[Found], evidence: Evidence) -> None:
         self._found = found

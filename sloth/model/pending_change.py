@@ -11,9 +11,9 @@ from sloth.model.node import Lease
 
 @dataclass(frozen=True, kw_only=True)
 class PendingChange:
-    """A pending change, kept in the record from a run's first change until its end.
+    """A pending change, saved in the state from a run's first change until the run ends.
 
-    It is not consent: a resumed run asks again.
+    A saved change does not count as confirmation, so a resumed run asks for confirmation again.
     """
 
     commands: tuple[str, ...] = ()  # their verbs and targets, such as `nodes replace work-1`

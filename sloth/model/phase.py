@@ -1,7 +1,7 @@
-"""Defines phases, and the requests that they yield to the runner.
+"""Defines phases, and the requests that phases yield to the runner.
 
-A phase is a generator: it yields orders and receives their results, but does nothing itself. The runner (`sloth.engine.runner`)
-executes orders with real adapters, or with rehearsing ones.
+A phase is a generator that yields requests and receives their results, but performs no action itself. The runner
+(`sloth.engine.runner`) executes the requests with real adapters, or with dry-run adapters.
 """
 
 from __future__ import annotations
@@ -39,13 +39,14 @@ class Each:
 
 @dataclass(frozen=True, kw_only=True)
 class Api:
-    """Work with the Kubernetes API as the cluster's administrator. Result: the return value of `work`.
+    """Call the Kubernetes API as the cluster's administrator. Result: the return value of `work`.
 
-    `work` gets a `sloth.kube.Client`, and a function that shows a note to the user. The client connects through the first of the
-    `servers` that lets it in, and through the next one if that fails. In a rehearsal it sends every change as a dry run.
+    `work` receives a `sloth.kube.Client`, and a function that shows a note to the user. The client connects through the first of
+    the `servers` that accepts the login, and through the next server if that connection fails. In a dry run, the client sends
+    every change as a server-side dry run.
 
-    The order is shown and journalled as a step of `node`. With `changes` the answer says whether anything changed. An order that
-    `awaits` the effect of its own changes is not carried out in a rehearsal, where it would wait for ever.
+    The request is shown and logged as a step of `node`. With `changes`, the result says whether anything changed. A request that
+    `awaits` the effect of its own changes is skipped in a dry run, where the request would wait forever.
     """
 
     title: str
@@ -63,7 +64,7 @@ class Api:
 class Prefetch:
     """Start a read-only API request in the background, and continue at once. Result: None.
 
-    A later order with equal `inputs` and servers gets its answer, unless the run has changed anything.
+    A later request with equal `inputs` and servers reuses the response, unless the run has changed anything.
     """
 
     order: Api

@@ -1,4 +1,4 @@
-"""The difference between a spec and the record, calculated by a pure function (sloth.phases.plan)."""
+"""Describes the difference between a spec and the state. A pure function in `sloth.phases.plan` calculates the difference."""
 
 from __future__ import annotations
 

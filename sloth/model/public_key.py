@@ -1,4 +1,4 @@
-"""Public SSH keys as lines of text."""
+"""Removes the comment from a public SSH key line."""
 
 
 def strip_key_comment(line: str) -> str:

@@ -1,4 +1,4 @@
-"""The record of a cluster. Saved encrypted by `sloth.state.file_store`."""
+"""Defines the state of a cluster (`Record`), which `sloth.state.file_store` saves encrypted."""
 
 from __future__ import annotations
 
@@ -246,7 +246,7 @@ class Record:
     def with_entry_notes(self, **fields: Any) -> Record:
         """Set the addon fields that need schema 2.
 
-        Does nothing while an older release, which would refuse them, may still read this state.
+        Does nothing while an older release may still read this state, because that release would reject the fields.
         """
         return replace(self, **fields) if self.schema > FIRST_SCHEMA else self
 

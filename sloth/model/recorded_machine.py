@@ -1,4 +1,4 @@
-"""Converts a machine that sloth has created to the JSON values that the record keeps of it, and back."""
+"""Converts a machine that sloth has created to and from the JSON values that are saved in the state."""
 
 from __future__ import annotations
 

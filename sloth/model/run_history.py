@@ -1,4 +1,7 @@
-"""The runs that have changed a cluster. Like Git's commits, their ids tell which of two copies of the state is newer."""
+"""Records the IDs of the runs that have changed a cluster.
+
+Like Git commits, the IDs show which of two copies of the state is newer.
+"""
 
 from __future__ import annotations
 

@@ -28,8 +28,9 @@ _learning = threading.Lock()  # nodes are prepared in threads, and their keys al
 class Secret:
     """A secret text. `str()`, `repr()` and f-strings give `***`; only `reveal()` returns the value.
 
-    With `known` false the masker does not learn it: for large texts that are never printed and would slow masking down.
-    With `quotable` false no program prints it back, so a team's server need not mask it, which could confirm a guess.
+    With `known` false, the value is not registered for masking. Use this for large texts that are never printed and would slow
+    down masking. `quotable` false declares that no program prints the value, so a team's server need not mask the value; a mask
+    could confirm a user's guess.
     """
 
     __slots__ = ("_quotable", "_value")

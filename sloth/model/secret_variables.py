@@ -1,6 +1,6 @@
 """Hides the environment variables that hold sloth's own secrets from the programs that sloth starts.
 
-They leave `os.environ`, so a child gets them only if its caller asks for that.
+The variables are removed from `os.environ`, so a child process gets them only if the caller passes them explicitly.
 """
 
 from __future__ import annotations

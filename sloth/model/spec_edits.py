@@ -1,4 +1,4 @@
-"""The state's history of applied spec edits and secrets, which keeps an outdated copy of the spec from undoing them."""
+"""Defines the state's history of applied spec edits and secrets, which stops an outdated spec from reverting them."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class EditOrigin:
 class SpecEdit:
     """The spec changes that one run has applied.
 
-    Without `former` the run changed nothing, but its commit may revert a commit that no run applied.
+    If `former` is empty, the run changed nothing, but the run's commit may revert a commit that no run applied.
     """
 
     former: Mapping[str, str]  # path -> keyed digest of the value that it had; "" = none

@@ -1,4 +1,7 @@
-"""What `sloth up` would do. `sloth.engine.plan_data` builds it, and converts it to and from JSON."""
+"""Describes the changes that `sloth up` would make.
+
+`sloth.engine.plan_data` builds this plan, and converts the plan to and from JSON.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,7 @@ class NodeChange:
 
 @dataclass(frozen=True, kw_only=True)
 class MeshChange:
-    """The nodes that join and leave the mesh, and the other `peers` that must learn of it."""
+    """The nodes that join and leave the mesh, and the other nodes (`peers`) whose configuration must be updated."""
 
     new: Sequence[str] = ()
     gone: Sequence[str] = ()

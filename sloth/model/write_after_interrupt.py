@@ -1,4 +1,4 @@
-"""Lets interrupted work store the fact that it was interrupted. After Ctrl-C, a run sends no other request."""
+"""Allows the request that records an interruption. After Ctrl-C, a run sends no other request."""
 
 from __future__ import annotations
 

@@ -55,5 +55,8 @@ class Admin:
 
     @property
     def api_answers_stranger(self) -> str:
-        """Shell condition for a node without a certificate: some API server is ready, or asks for one."""
+        """Return a shell condition for a node without a client certificate.
+
+        The condition succeeds if an API server is ready or responds with Unauthorized.
+        """
         return f"curl -sk -m 2 https://127.0.0.1:{self.port}/readyz | grep -qE '^ok$|Unauthorized'"

@@ -17,7 +17,8 @@ _EMPTY = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationCon
 def authentication_text(spec: ClusterSpec, *, anonymous: bool = True) -> str:
     """Render the AuthenticationConfiguration. Raises CredentialsError if the OIDC provider's CA cannot be read.
 
-    Without `anonymous` it leaves these requests to the flag `anonymous-auth`: an API server does not start with both.
+    With `anonymous` false, the file leaves anonymous requests to the flag `anonymous-auth`, because an API server does not start
+    if both configure them.
     """
     oidc = spec.access.oidc
     head = HOSTING.text("authentication.yaml") if anonymous else yaml_text(_EMPTY)

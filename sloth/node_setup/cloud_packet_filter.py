@@ -1,4 +1,7 @@
-"""A packet filter on cloud nodes, for what their cloud's firewall does not see: pods, and at some clouds the private network."""
+"""Installs a packet filter on cloud nodes for traffic that the cloud's firewall does not see.
+
+This is the traffic of pods and, at some clouds, of the private network.
+"""
 
 from __future__ import annotations
 

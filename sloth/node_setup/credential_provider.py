@@ -22,9 +22,9 @@ def credential_provider_needs(spec: ClusterSpec) -> list[Need]:
 
 
 def credential_provider_steps(node: Node, cluster: Cluster) -> list[Step]:
-    """Return the steps that install the binary and its configuration.
+    """Return the steps that install the credential provider's binary and configuration.
 
-    They precede the flags: a kubelet that lacks either exits.
+    The steps must run before the kubelet's flags are set, because the kubelet exits if either file is missing.
     """
     provider = _find_credential_provider(node.lease.provider, cluster.spec)
     if provider is None:

@@ -1,6 +1,7 @@
-"""Refuses flags with which health checks cannot pass.
+"""Refuses component flags that would make health checks fail.
 
-sloth and every node's load balancer ask the API server's `/readyz` without a credential; etcd's is asked on 127.0.0.1:2381.
+sloth and every node's load balancer request the API server's `/readyz` without credentials. etcd's health is checked on
+127.0.0.1:2381.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""The inventory of an existing host: which cluster owns it, what sloth changed on it, and what was there before.
+"""Keeps the inventory of an existing host: the owning cluster, sloth's changes, and the host's previous contents.
 
-A stage notes its paths before it changes them; `files/inventory.sh` keeps the notes on the host and undoes exactly these.
+A stage records its paths before changing them. `files/inventory.sh` stores these records on the host and undoes exactly the
+recorded changes.
 """
 
 from __future__ import annotations
@@ -51,11 +52,10 @@ def format_owner_line(node: Node, cluster: Cluster) -> str:
 def begin_inventory_steps(
     stage: str, node: Node, cluster: Cluster, paths: Iterable[str], stop: Sequence[Do], *, digests: Mapping[str, str] = EMPTY
 ) -> list[Step]:
-    """Return the steps that add `paths` to the host's inventory before a stage changes them.
+    """Return the steps that add `paths` to the host's inventory before a stage changes the paths.
 
-    `stop` ends what the stage starts, if the owner uninstalls by hand.
-
-    `digests` has the SHA-256 of the files that it will write, by path. Noted beforehand, they hold wherever the stage is cut off.
+    The `stop` steps stop whatever the stage starts, if the host's owner uninstalls by hand. `digests` maps each file that the
+    stage will write to its SHA-256. The digests are recorded beforehand, so they are valid even if the stage is interrupted.
     """
     if not node.machine.existing:
         return []

@@ -30,7 +30,7 @@ _IMAGE_COLLECTION = {"imageGCHighThresholdPercent": 80, "imageGCLowThresholdPerc
 def has_reserve(node: Node, cluster: Cluster) -> bool:
     """Return whether the node gets a memory reserve and graceful shutdown.
 
-    A container shares its memory, and is stopped without logind.
+    A node in a container gets neither, because the container shares the host's memory and is stopped without logind.
     """
     return cluster.record.reserves_memory and not node.machine.profile.shared_kernel
 

@@ -1,7 +1,7 @@
-"""Shell text that removes the bridge and the firewall rules that Kubernetes has left in a host's kernel.
+"""Builds shell text that removes the bridge and the firewall rules that Kubernetes has left in a host's kernel.
 
-Kubernetes marks none of its chains. One goes only if the inventory says that the host did not have it, and if it is exactly one
-that the node's programs create. The inventory names the others at the end.
+Kubernetes does not mark its chains. A chain is deleted only if the inventory shows that the host did not have the chain before,
+and if the chain is exactly one that the node's programs create. The inventory reports the remaining chains at the end.
 """
 
 from __future__ import annotations

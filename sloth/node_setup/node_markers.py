@@ -1,7 +1,7 @@
-"""Reads and writes marks: one-word files on a node, which the inspection reports like stamps.
+"""Reads and writes marks: one-word files on a node, which the inspection reports like the stamps of completed stages.
 
-A stamp is deleted when its stage begins. A mark stays until it is replaced, so after an interrupted run it still tells that a
-field was in the spec.
+A stamp is deleted when its stage begins. A mark stays until it is replaced, so after an interrupted run the mark still shows that
+a field was in the spec.
 """
 
 from __future__ import annotations

@@ -43,10 +43,11 @@ def kubelet_settings(node: Node, cluster: Cluster, ours: Mapping[str, Any]) -> d
 
 
 def list_node_port_networks(cluster: Cluster) -> list[str]:
-    """Return the networks on which NodePorts listen: the mesh, clouds' private networks for load balancers, and the spec's.
+    """Return the networks on which NodePorts listen.
 
-    Empty if kube-proxy's default does the same: with nftables that is the node's address in the mesh. In mode iptables, and with
-    Cilium in its place, it would be every address.
+    These are the mesh, the clouds' private networks (for load balancers), and the networks in the spec. The list is empty if
+    kube-proxy's default is equivalent: with nftables, the default is the node's mesh address. In iptables mode, or with Cilium in
+    place of kube-proxy, the default would be every address.
     """
     private = [node.machine.private_address for node in cluster.nodes if node.machine.provider_id]
     # A network that is smaller is private all the same. The file must not change with each node.

@@ -1,4 +1,4 @@
-"""Gives a node its private address, at clouds that attach the network while the machine boots: cloud-init may miss that."""
+"""Configures a node's private address at clouds that attach the network during boot, which cloud-init may miss."""
 
 from __future__ import annotations
 

@@ -86,9 +86,9 @@ def runtime_unit_lines(spec: ClusterSpec) -> str:
 
 
 def render_ca_digest_comment(spec: ClusterSpec) -> str:
-    """Return a comment with the digest of the spec's CAs.
+    """Return a comment with the digest of the spec's CAs, for a systemd unit.
 
-    It changes a unit when they change, as its program reads them only once.
+    The comment makes the unit change when the CAs change, because the unit's program reads the CAs only once.
     """
     authorities = spec.network.authorities_pem()
     return f"# Certificate authorities: {hashlib.sha256(authorities.encode()).hexdigest()}\n" if authorities else ""

@@ -23,9 +23,9 @@ API_ANSWERS_EVENTUALLY = f'[ "$(curl -sk -m 60 {_READYZ})" = ok ]'
 
 
 def refuse_reset_if_slow(node: Node) -> Script[None]:
-    """Raise TooSlow if the node's API server listens but does not respond, because it may be about to become ready.
+    """Raise TooSlow if the node's API server listens but does not respond, because the server may be about to become ready.
 
-    One without etcd is not taken for slow: within the minute it says that it is not ready, or exits.
+    An API server without etcd does not count as slow, because within a minute it reports that it is not ready, or exits.
     """
     if not node.is_control_plane:
         return

@@ -71,9 +71,9 @@ class Unit:
 
 
 def list_restarted_units(steps: Sequence[Step], changing: Collection[str]) -> list[str]:
-    """Name the services among `steps` that restart if the steps with the titles `changing` run.
+    """Name the services among `steps` that restart if the steps with the titles in `changing` run.
 
-    A rehearsal cannot see that: it writes no file, so each service still looks current.
+    A dry run cannot detect these restarts, because a dry run writes no file, so each service still looks up to date.
     """
     names = []
     for step in steps:

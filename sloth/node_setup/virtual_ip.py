@@ -1,4 +1,7 @@
-"""keepalived for the API's virtual IP on a control-plane node. Its unit and files are apart from a keepalived of the host."""
+"""Sets up keepalived for the API's virtual IP on a control-plane node.
+
+The unit and the files are separate from any keepalived that the host already has.
+"""
 
 from __future__ import annotations
 

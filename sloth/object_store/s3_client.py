@@ -1,7 +1,8 @@
-"""Uses boto3 for the S3 requests that obstore lacks. boto3 is imported at the first such request.
+"""Uses boto3 for the S3 requests that obstore does not support. boto3 is imported at the first such request.
 
-boto3 builds, signs and parses. It gets obstore's key, so it never searches for one, and `sloth.net` sends its requests:
-boto3's own connections know neither the system's trust store nor how much of a body has left this machine.
+boto3 builds and signs the requests, and parses the responses. boto3 gets obstore's access key, so boto3 never searches for
+credentials. `sloth.net` sends the requests, because boto3's own connections neither use the system's trust store nor report how
+much of a body has been sent.
 """
 
 from __future__ import annotations

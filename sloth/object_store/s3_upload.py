@@ -1,7 +1,8 @@
 """Uploads to S3 in parts (S3 API reference, "CreateMultipartUpload").
 
-obstore does not tell how much of a part it has sent, so it can neither show progress nor tell a slow line from a silent one.
-boto3's own `upload_fileobj` reads the source in threads that hold up Ctrl-C while a store or a node is silent.
+obstore does not report how much of a part has been sent, so obstore can neither show progress nor distinguish a slow connection
+from a stalled connection. boto3's `upload_fileobj` reads the source in threads that delay Ctrl-C while a store or a node does not
+respond.
 """
 
 from __future__ import annotations

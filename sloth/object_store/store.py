@@ -1,7 +1,7 @@
 """Reads and writes objects with compare-and-swap in an S3, GCS or Azure bucket, through obstore.
 
-The store may complete a request and lose the answer, or the library may retry and be refused. So after every refusal the object
-is read: each content is unique (a nonce or an owner), and a writer recognises its own.
+A write may succeed although its response is lost, and the library's retry may then be rejected. Therefore the object is read
+after every rejected write. Each content is unique (it has a nonce or an owner), so a writer can recognize its own write.
 """
 
 from __future__ import annotations

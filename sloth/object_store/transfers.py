@@ -1,4 +1,4 @@
-"""Moves large objects through obstore, in bounded memory."""
+"""Uploads and downloads large objects with the obstore library, using a bounded amount of memory."""
 
 from __future__ import annotations
 
@@ -101,7 +101,10 @@ def _read_body(answer: GetResult) -> Iterator[bytes]:
 
 
 def upload(bucket: Bucket, path: str, pieces: Iterable[bytes], part_size: int, count: Callable[[int], None]) -> None:
-    """Upload in parts. `pieces` runs in the caller's thread; if it raises, the library aborts the upload."""
+    """Upload an object in parts.
+
+    `pieces` is iterated in the caller's thread. If `pieces` raises an exception, obstore aborts the upload.
+    """
     import obstore
 
     queue: Queue[bytes | None] = Queue(4)

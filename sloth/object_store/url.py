@@ -1,6 +1,7 @@
 """Parses the URLs of shared state: `s3://BUCKET/PREFIX?region=…`, `gs://…`, `azblob://…`, `file:///…`.
 
-The parameters are those of the engine's CLI, so that one URL works for its state too (gocloud.dev: s3blob, azureblob).
+The parameters are the same as in Pulumi's CLI, so that the same URL also works for Pulumi's state (gocloud.dev: s3blob,
+azureblob).
 """
 
 from __future__ import annotations
@@ -120,7 +121,8 @@ def _resolve_aws_region(profile: str) -> str:
 def build_pulumi_backend(url: str) -> tuple[str, Mapping[str, str]]:
     """Return Pulumi's backend URL, which is next to sloth's state, and the environment variables that Pulumi needs.
 
-    Credentials that it finds itself (AWS_*, GOOGLE_APPLICATION_CREDENTIALS, AZURE_*) are not repeated. Raises UsageError.
+    The variables omit the credentials that Pulumi finds by itself (AWS_*, GOOGLE_APPLICATION_CREDENTIALS, AZURE_*). Raises
+    UsageError.
     """
     address = parse_url(url)
     query = f"?{urlencode(address.params)}" if address.params else ""
@@ -139,7 +141,7 @@ def _build_azure_environment(address: StateUrl) -> dict[str, str]:
 
 
 def get_storage_account(address: StateUrl) -> str:
-    """Storage account of an azblob URL, else from the environment. Raises UsageError if there is none."""
+    """Return the storage account from an azblob URL or the environment. Raises UsageError if neither names an account."""
     names = ("AZURE_STORAGE_ACCOUNT", "AZURE_STORAGE_ACCOUNT_NAME")
     account = address.params.get("storage_account") or next((os.environ[name] for name in names if os.environ.get(name)), "")
     if not account:

@@ -34,7 +34,7 @@ class Versioning:
         return bool(self._ask("get_bucket_versioning").get("Status") == "Enabled")
 
     def enable(self) -> None:
-        """Turn versioning on for the whole bucket. If it is on, its settings stay."""
+        """Enable versioning for the whole bucket. If versioning is already enabled, change nothing."""
         if self.is_enabled():
             return
         self._ask("put_bucket_versioning", VersioningConfiguration={"Status": "Enabled"})

@@ -37,7 +37,7 @@ class FindVolumes:
 
 
 def warn_about_scheduled_claims(cluster: Cluster, distribution: Distribution) -> Generator[PhaseRequest, Any, None]:
-    """Name the PVCs that the new schedule adds to the backups, and those that will make the backups partial."""
+    """Report the PVCs that the new schedule adds to the backups, and the PVCs that will make the backups partial."""
     wanted, server = get_scheduled_selection(cluster.spec.backup), find_working_server(cluster)
     if wanted is None or server is None or not isinstance(distribution, HasKubectl):
         return

@@ -1,4 +1,4 @@
-"""Edits the NetworkPolicies of the entries that an addon calls, without applying anything else of those entries."""
+"""Updates the NetworkPolicies of the addons that another addon calls, and changes nothing else in the called addons."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class PolicyEdit:
-    """The namespaces that gain and lose access through one policy of an installed entry."""
+    """The namespaces that gain and lose access through one NetworkPolicy of an installed addon."""
 
     entry: AddonSpec
     policy: str
@@ -40,7 +40,10 @@ class PolicyEdit:
 def find_policy_edits(
     callers: Sequence[AddonSpec], cluster: Cluster, fetcher: Fetcher
 ) -> Generator[PhaseRequest, Any, list[PolicyEdit]]:
-    """Compare the policies of other entries with the calls of these entries, which the run applies or removes."""
+    """Find the edits that other addons' NetworkPolicies need to match the calls that `callers` make.
+
+    `callers` are the addons that the run applies or removes.
+    """
     entries = [each for each in cluster.spec.addons if each.enabled]
     names = {each.name for each in callers}
     # A deploy deletes no secret variable, so the application may still make a call that this checkout lacks.
@@ -101,7 +104,10 @@ def _compare_policies_with_calls(
 
 
 def allow_callers(edits: Collection[PolicyEdit], cluster: Cluster, seal: Seal) -> Generator[PhaseRequest, Any, None]:
-    """Allow the new calls. This precedes the caller's deploy, whose migration or health check may need them."""
+    """Open the NetworkPolicies to the namespaces that gain access.
+
+    This runs before the calling addon is deployed, because its migration or health check may need the access.
+    """
     for edit in (each for each in edits if each.gained):
         title = f"let {', '.join(sorted(edit.gained))} connect to {edit.policy}"
         yield build_api_request(
@@ -110,7 +116,10 @@ def allow_callers(edits: Collection[PolicyEdit], cluster: Cluster, seal: Seal) -
 
 
 def block_callers(edits: Collection[PolicyEdit], cluster: Cluster, seal: Seal) -> Generator[PhaseRequest, Any, None]:
-    """Block the former calls. This follows the caller's deploy, because the old version may still make them."""
+    """Close the NetworkPolicies to the namespaces that lose access.
+
+    This runs after the calling addon is deployed, because its old version may still need the access.
+    """
     for edit in (each for each in edits if each.lost):
         title = f"close {edit.policy} to {', '.join(sorted(edit.lost))}"
         yield build_api_request(title, find_working_server(cluster), cluster, partial(_apply_policy_edit, edit, seal))

@@ -124,7 +124,8 @@ def _describe_allowed_guests(spec: ClusterSpec, links: Sequence[Link]) -> str:
 def _with_completion_marker(node: Node, steps: list[Step]) -> list[Step]:
     """Add a completion marker to the steps.
 
-    The marker is first invalidated instead of removed, so that links and clients from an interrupted run are still found.
+    The steps first invalidate the old marker instead of removing it, so that the links and clients of an interrupted run are
+    still found.
     """
     _, *rest = with_stamp(STAMP, steps, list_written_paths(steps))
     begin = Do(title=f"begin {STAMP}", run=f"mkdir -p -m 0700 {FOLDER} && echo unfinished >{FOLDER}/{STAMP}")
@@ -142,7 +143,10 @@ class ConfigureLinkDns:
     title: str = "Names of linked Services"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Update CoreDNS. It is compared on every run, because distributions and their upgrades also write these objects."""
+        """Update the CoreDNS configuration.
+
+        The configuration is compared on every run, because distributions and their upgrades also write the CoreDNS objects.
+        """
         server = find_working_server(cluster)
         if not cluster.record.links or server is None:
             return cluster

@@ -126,9 +126,9 @@ def _to_json_value(value: Any) -> Any:
 
 
 def with_stamp(name: str, steps: Sequence[Step], paths: Sequence[str]) -> list[Step]:
-    """Wrap the steps so that they first remove the old stamp and write a new one when their changes are on disk.
+    """Wrap the steps so that they first remove the old completion marker and finally write a new marker.
 
-    Raises ValueError for unsupported paths.
+    The new marker is written once the changes are on disk. Raises ValueError for unsupported paths.
     """
     odd = [path for path in paths if not path.startswith("/") or len(path.split()) != 1]
     if odd:

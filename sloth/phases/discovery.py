@@ -1,4 +1,4 @@
-"""Lists the read-only phases that operations start with, which find the machines, log in and query the nodes as needed."""
+"""Lists the read-only phases that begin an operation by finding the machines, logging in and querying the nodes."""
 
 from __future__ import annotations
 

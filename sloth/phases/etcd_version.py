@@ -19,7 +19,7 @@ from sloth.model.phase import FetchArtifacts, PhaseRun, UpdateRecord
 def fetch_running_etcd_version(cluster: Cluster) -> PhaseRun:
     """Fetch the image of the newest etcd version that the inspected control-plane nodes run.
 
-    For the Kubernetes version that an upgrade moves to, an etcd image that is even newer is kept.
+    If the target Kubernetes version of an upgrade already has a newer etcd image, that image is kept.
     """
     installed = get_installed_etcd_version(cluster)
     if not installed:

@@ -113,7 +113,7 @@ def require_known_names(cluster: Cluster, names: Collection[str]) -> list[str]:
 
 
 def require_recorded(record: Record, names: Collection[str]) -> None:
-    """Raise UsageError unless the cluster has all these nodes."""
+    """Raise UsageError unless the state lists every node in `names`."""
     recorded = [lease.name for lease in record.leases]
     if unknown := [name for name in names if name not in recorded]:
         raise UsageError(

@@ -1,4 +1,4 @@
-"""Determines which cluster owns an existing host, and what on the host a new node would damage.
+"""Determines which cluster owns an existing host, and whether installing a node would damage anything on the host.
 
 All functions are pure. The facts come from `node_setup/files/host-use.sh`.
 """

@@ -167,9 +167,10 @@ def list_setup_entries(node: Node, cluster: Cluster, *, recorded: bool = False) 
 
 
 def compare_host_setup(entries: Sequence[Entry]) -> Script[SetupComparison]:
-    """Find the setup entries that a host lacks, and those that it has but the spec no longer lists, in one round trip.
+    """Find the setup entries that a host lacks, and the applied entries that are no longer in the spec.
 
-    The host itself is queried, because a completion marker cannot reflect a removed package or the result of `unless`.
+    The host itself is queried, in one round trip, because a completion marker cannot reflect a removed package or the result of
+    `unless`.
     """
     questions = [
         Ask(title=f"compare: {entry.title}", run=f"{{ {entry.holds}; }} >/dev/null 2>&1", check=False) for entry in entries

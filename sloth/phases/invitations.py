@@ -167,7 +167,7 @@ def close_finished_invitations(cluster: Cluster, answering: Collection[str], ado
 
 
 def _forget_invitations(cluster: Cluster, invitations: Iterable[Invitation]) -> PhaseRun:
-    """Remove invitations from the state, along with their hosts that never became nodes."""
+    """Remove the invitations from the state, together with the invited hosts that never became nodes."""
     gone = {each.key: each.node for each in invitations}
     if not gone:
         return cluster

@@ -1,4 +1,7 @@
-"""Finds and logs in to leaving nodes, which are not among a run's nodes and whose hosts may no longer be in the spec."""
+"""Finds the nodes that are being removed from the cluster, and logs in to these nodes.
+
+Such nodes are not in the run's list of nodes, and their hosts may no longer be in the spec.
+"""
 
 from __future__ import annotations
 

@@ -210,7 +210,7 @@ def _find_cidr_changes(spec: ClusterSpec, leases: Iterable[Lease]) -> list[Confi
 
 
 def _require_control_plane_node(planned: Iterable[_PlannedNode], removed: Iterable[Lease], record: Record) -> None:
-    """Refuse to remove all control-plane nodes, unless a single one hands the cluster's data over to new ones."""
+    """Refuse to remove all control-plane nodes, unless there is only one and new nodes take over the cluster's data."""
     members = [lease.name for lease in removed if lease.role == "control-plane" and record.node(lease.name).joined]
     servers = [node for node in planned if node.pool.role == "control-plane"]
     is_move = len(members) == 1 and bool(servers)

@@ -119,9 +119,9 @@ def _await_groups(client: Client, is_pending: Callable[[ReplicaGroup], bool], se
 
 
 def wait_before_drain(names: Collection[str], seconds: float, forced: Collection[str], client: Client, say: Say) -> None:
-    """Wait until every group that has a Ready copy on these nodes can do without it. Raises KubernetesError, ApiError.
+    """Wait until every replica group with a Ready copy on these nodes can tolerate losing that copy.
 
-    A group is skipped if the disruption budget of the same name is `forced`.
+    A group is skipped if the disruption budget of the same name is in `forced`. Raises KubernetesError or ApiError.
     """
 
     def is_needed(group: ReplicaGroup) -> bool:
@@ -133,10 +133,10 @@ def wait_before_drain(names: Collection[str], seconds: float, forced: Collection
 
 
 def await_switchover(names: Collection[str], seconds: float, client: Client, say: Say) -> None:
-    """Give the operator time to move the primaries off these cordoned nodes. Raises ApiError.
+    """Wait for the database operator to move the primary instances off these cordoned nodes. Raises ApiError.
 
-    An eviction of the operator's own pod during a switchover would prolong the outage. After a timeout, the primary's
-    disruption budget still protects the database.
+    An eviction of the operator's own pod during a switchover would prolong the outage. After a timeout, the primary's disruption
+    budget still protects the database.
     """
     moving: set[str] = set()
 
@@ -181,9 +181,7 @@ def wait_for_rebuild(names: Collection[str], seconds: float, client: Client, say
 def delete_spare_copies(volumes: Sequence[Volume], client: Client, say: Say, *, have_disks: bool = False) -> bool:
     """Delete the spare copies among `volumes`, with their PVCs and pods. Raises SlothError.
 
-    Their disks must be gone, unless they are stale replicas and `have_disks` is set.
-
-    Their disks must be gone, except for stale replicas, which `have_disks`.
+    The copies' disks must be gone, unless the copies are stale replicas and `have_disks` is set.
     """
     dropped = [volume for volume in volumes if _delete_copy_if_spare(volume, client, say, has_disk=have_disks)]
     return bool(dropped)

@@ -70,7 +70,7 @@ def build_unchecked_import_error(record: Record) -> StateError:
 def find_blocker(spec: ClusterSpec, record: Record, gate: Gate, *, replacing: Collection[str] = ()) -> Unfinished | None:
     """Return the unfinished operation that must be finished before the command can run, or None if the command can run now.
 
-    The first of all unfinished operations is returned, because the command that finishes that operation is never blocked.
+    The result is always the first unfinished operation, because the command that finishes the first operation is never blocked.
     """
     if not gate.waits_for:
         return None

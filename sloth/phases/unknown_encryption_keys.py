@@ -1,4 +1,7 @@
-"""Rejects a state that lacks a Secret encryption key that an API server has, as applying it would make Secrets unreadable."""
+"""Rejects a state that lacks a key with which an API server encrypts Secrets.
+
+Applying such a state would make Secrets unreadable.
+"""
 
 from __future__ import annotations
 

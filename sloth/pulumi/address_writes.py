@@ -1,4 +1,4 @@
-"""Creates and tags kept addresses at the cloud, and removes every trace of them from the cluster's stacks."""
+"""Creates and tags the public IP addresses that nodes keep, and removes the addresses from the cluster's stacks."""
 
 from __future__ import annotations
 

@@ -41,9 +41,9 @@ class AdoptingMachines(CloudMachines):
         self._inventory.reset()
 
     def release(self, names: Collection[str]) -> None:
-        """Remove these nodes' resources from Pulumi's state without deleting them. The nodes' removal may have kept a volume.
+        """Remove these nodes' resources from Pulumi's state without deleting the resources at the cloud.
 
-        Raises SlothError.
+        The removal of the nodes may have kept a volume. Raises SlothError.
         """
         nodes = set(self._recorded())
         for stack in (PulumiStack(self.engine, name) for name in self._stacks()):

@@ -30,9 +30,9 @@ def allow_address_in_stack(task: Task, cidr: str) -> bool:
 
 
 def _sync_firewall_state(task: Task, comparison: Comparison, address: str) -> Adjustments:
-    """Copy outside firewall changes into Pulumi's state, and return the adjustments that preserve those changes.
+    """Copy firewall changes made elsewhere into Pulumi's state, and return the adjustments that preserve the changes.
 
-    Another computer may have made them, from a newer spec.
+    Another computer may have made the changes from a newer spec.
     """
     report, kept = comparison.report, dict(comparison.adjustments.kept)
     created = [change.urn for change in _find_per_source_rules(report, address) if change.action == "create"]
@@ -69,9 +69,9 @@ def _delete_duplicate_rules(task: Task, comparison: Comparison, address: str) ->
 def apply_allow_changes(
     stack: PulumiStack, report: Report, others: Adjustments, declare: Callable[[Adjustments], Program], cidr: str
 ) -> bool:
-    """Apply only the previewed changes that allow `cidr`. Return whether the stack allows it afterwards. Raises SlothError.
+    """Apply only the previewed changes that allow `cidr`, and return whether the stack then allows `cidr`.
 
-    `others`: what the preview keeps of other people's additions.
+    `others` holds the adjustments with which the preview preserves other people's additions. Raises SlothError.
     """
     address = cidr.partition("/")[0]
     updates = [change for change in report.changes.values() if _is_adding_address(change, report, address)]

@@ -1,4 +1,8 @@
-"""Updates one stack to its plan: compare with the cloud, refuse replacements, import unrecorded resources, then change."""
+"""Applies the plan of one Pulumi stack.
+
+Compares the stack with the cloud, refuses to replace resources, imports the resources that Pulumi's state lacks, and then makes
+the changes.
+"""
 
 from __future__ import annotations
 
@@ -135,7 +139,10 @@ def _update_existing_stack(task: Task, comparison: Comparison, *, known: bool) -
 
 
 def import_nodes(task: Task, nodes: Collection[str]) -> Answers:
-    """Import these nodes' existing resources, and drop their deleted ones. Changes only Pulumi's state. Raises SlothError."""
+    """Import these nodes' existing resources into Pulumi's state, and remove their deleted resources from that state.
+
+    Nothing changes at the cloud. Raises SlothError.
+    """
 
     def select(ids: Ids) -> Ids:
         return {key: ident for key, ident in ids.items() if task.find_owner_node(key[1]) in nodes}
@@ -249,9 +256,10 @@ def _remove_dead_locks(task: Task) -> None:
 
 
 def _run_update(task: Task, wanted: Program, expected: Report) -> Report:
-    """Run `pulumi up`, and clear the interrupted operations from the state, because the survey has shown their results.
+    """Run `pulumi up`, and then clear the interrupted operations from Pulumi's state.
 
-    The engine reports such operations with every change, never in a plan, and does not forget them itself.
+    The listing of the cloud's resources has already shown the results of these operations. Pulumi reports interrupted operations
+    during every update but never in a preview, and does not clear the operations itself.
     """
     done = task.stack.up(wanted, total=len(expected.changes))
     if done.pending and (count := task.stack.forget_pending()):
@@ -276,10 +284,11 @@ def find_untracked_resources(task: Task, report: Report) -> dict[tuple[str, str]
 def find_tagless_resources(
     stack: PulumiStack, patterns: Mapping[str, str], report: Report, taking: Callable[[Ids], Program]
 ) -> dict[tuple[str, str], str]:
-    """Find existing resources without tags, which a killed Pulumi process or a lost response has left out of the state.
+    """Find existing untagged resources that Pulumi's state lacks because Pulumi was killed or a response was lost.
 
-    No survey lists them; a plan that imports one fails if it does not exist. One that depends on a missing resource cannot exist,
-    so only a few are tried.
+    The listing of the cloud's resources omits untagged resources, so each candidate is tested by previewing its import, which
+    fails if the resource does not exist. A resource that depends on a missing resource cannot exist, so only a few candidates are
+    tested.
     """
     wanted = {
         (change.token, change.name): change.inputs
@@ -383,9 +392,9 @@ def describe_change(change: Change) -> str:
 
 
 def _find_missing_servers(task: Task, known: Collection[str]) -> frozenset[str]:
-    """Return the `known` servers that the survey does not list.
+    """Return the `known` servers that the cloud does not list and that this run can recreate.
 
-    Only those that this run can recreate: others have no user-data here and are left to another run.
+    This run has no user data for the other missing servers, so they are left to another run.
     """
     there = {one.node for one in task.found if one.kind == "server"}
     wanted = {server.name for server in task.plan.servers if server.user_data.reveal()}

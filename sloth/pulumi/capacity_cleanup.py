@@ -1,4 +1,4 @@
-"""Deletes the resources that were created for servers that a cloud refused, so that their nodes can be placed elsewhere."""
+"""Deletes the resources left over when a cloud has no capacity for a server, so that the node can be placed elsewhere."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def clean_up_refused_servers(
 ) -> MachinesError:
     """Delete the leftover resources of refused servers and return NoCapacity. Return `error` if no new server was refused.
 
-    `report` is that of the failed operation. Only what it created is deleted, so no data can be lost.
+    `report` describes the failed operation. Only the resources that this operation created are deleted, so no data can be lost.
     """
     created = {change.name: change for change in report.changes.values() if change.action == "create"}
     existing = {found.node for found in task.found if found.kind == "server"}

@@ -55,7 +55,7 @@ class PulumiReader(PluginApi):
             raise LookupError(f"{error.summary}: {error.detail}") from None
 
     def variable(self, name: str) -> str:
-        """Return a variable of the plugin's environment; "" if it is not set."""
+        """Return the value of an environment variable of the plugin, or "" if the variable is not set."""
         return self.engine.variables().get(name, os.environ.get(name, "")).strip()
 
     def get_json(self, url: str, headers: Mapping[str, str], ca_file: str | None = None) -> Any:

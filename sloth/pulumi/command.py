@@ -1,8 +1,9 @@
 """Runs the Pulumi CLI in such a way that Ctrl-C does not break running operations.
 
-The SDK's own runner is killed with its reader on Ctrl-C, and leaves locks and half-recorded resources. Here the CLI has its own
-session, so it does not get the terminal's signal; `interrupt` stops it: once = finish running operations, save, unlock; twice =
-stop now (Pulumi CLI: pkg/backend/display, cancellation by SIGINT).
+On Ctrl-C, the SDK's own runner is killed along with its output reader, and leaves locks and half-recorded resources. Here the CLI
+runs in its own session, so the CLI does not receive the terminal's signal. `interrupt` stops the CLI instead. After one call, the
+CLI finishes the running operations, saves the state and releases the lock. After a second call, the CLI stops immediately (Pulumi
+CLI: pkg/backend/display, cancellation by SIGINT).
 """
 
 from __future__ import annotations
@@ -111,7 +112,7 @@ class Command:
                 process.send_signal(signal.SIGINT)
 
     def end(self, patience: float) -> None:
-        """Stop every running CLI within `patience` seconds, then kill it."""
+        """Interrupt all running Pulumi processes, and kill any process that still runs after `patience` seconds."""
         with self._lock:
             running = list(self._running)
         if not running:
@@ -179,7 +180,7 @@ def _read_output(process: subprocess.Popen[bytes], on_output: Say | None, on_err
 
 
 class _LineBuffer:
-    """Reports each line of a stream as soon as it is complete, and keeps the last `most` (0: all)."""
+    """Reports each line of a stream as soon as the line is complete. Keeps the last `most` lines, or all lines if `most` is 0."""
 
     def __init__(self, say: Say | None, most: int) -> None:
         self._decoder = codecs.getincrementaldecoder("utf-8")(errors="replace")

@@ -1,4 +1,7 @@
-"""Preserves values set outside sloth in a stack that refreshes on every run: that of a managed cluster or a DNS name."""
+"""Compares a stack that refreshes on every run with its cloud, and preserves the values that were set outside sloth.
+
+The stacks of managed clusters and of DNS names refresh on every run.
+"""
 
 from __future__ import annotations
 

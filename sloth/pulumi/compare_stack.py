@@ -169,9 +169,9 @@ def _find_additions_and_hidden(
 
 
 def _tolerate_added_keys(task: Task, live: LiveStack, tolerated: ToleratedDrift, policy: Policy) -> None:
-    """Do not count a sealed property as drift if keys were only added to it outside sloth.
+    """Exclude a secret property from the drift if the only change is that keys were added outside sloth.
 
-    Pulumi masks such a property, so the cloud plugin must inspect it.
+    Pulumi masks secret properties, so the cloud plugin must inspect the property.
     """
     find = task.cloud.drift_rules().added_keys
     sealed = {name: key for name, keys in tolerated.reported.items() for key in keys if key in policy.sealed}

@@ -12,9 +12,10 @@ from sloth.pulumi.stack import PulumiStack
 
 
 def destroy_remaining(stack: PulumiStack, only: Collection[str] | None = None) -> None:
-    """Delete all resources of the stack, or `only` these URNs with their dependents. Raises SlothError.
+    """Delete all resources of the stack, or only the URNs in `only` and their dependents. Raises SlothError.
 
-    Many plugins fail at what is gone, so forget that and repeat.
+    Many plugins fail on a resource that is already deleted. Such resources are removed from Pulumi's state, and the deletion is
+    retried.
     """
     forgotten: set[tuple[str, str]] = set()
     while True:
@@ -35,9 +36,9 @@ def destroy_remaining(stack: PulumiStack, only: Collection[str] | None = None) -
 
 
 def _find_already_deleted(stack: PulumiStack) -> set[tuple[str, str]]:
-    """Return the token and ID of each resource that the failed deletion or a refresh did not find.
+    """Return the type token and ID of each resource that the failed deletion or a refresh did not find.
 
-    Both are checked, because some plugins crash at one or the other.
+    Both results are checked, because some plugins crash during the deletion and some during the refresh.
     """
     faults = {name: classify_error_text(text, stack.engine.faults) for name, text in stack.failure.failed.items()}
     names = {name for name, fault in faults.items() if fault and fault.kind == "not-found"}

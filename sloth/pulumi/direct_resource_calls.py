@@ -1,6 +1,7 @@
-"""Translates Pulumi's gRPC calls for one resource to a `DirectResource` (pulumi/pulumi, proto/pulumi/provider.proto).
+"""Translates Pulumi's gRPC calls for one resource into calls of a `DirectResource`.
 
-Whether secrets arrive wrapped is the choice of the plugin behind the front. Inputs go back as they came, so they stay secret.
+The cloud plugin behind sloth's proxy decides whether secrets arrive wrapped. Inputs are returned unchanged, so secret inputs stay
+secret. The calls are defined in pulumi/pulumi, proto/pulumi/provider.proto.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ def _handle_delete(kind: DirectResource, request: pb.DeleteRequest) -> empty_pb2
 
 
 def _find_changes(kind: DirectResource, request: pb.DiffRequest | pb.UpdateRequest) -> Properties:
-    """Return the properties that differ from the state and are not ignored, with their declared values; None if undeclared."""
+    """Map each property that differs from the state and is not ignored to its declared value, or to None if undeclared."""
     if "*" in request.ignoreChanges:
         return {}
     known = _decode_properties(request.old_inputs) | _decode_properties(request.olds)

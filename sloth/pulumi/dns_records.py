@@ -167,7 +167,7 @@ class ApiDnsRecords:
         return {(each.token, each.part): each.id for each in mine if each.part in new}
 
     def _delete_untracked(self, stack: PulumiStack, left: list[Listed]) -> None:
-        """Import records that are not in the state into a stack, and delete them with it."""
+        """Delete the DNS records that Pulumi's state lacks, by importing the records into a stack and destroying the stack."""
         if left:
             ids = {(each.token, f"{each.part}-left"): each.id for each in left}
             import_and_destroy(stack, [ids], lambda batch: stack.up(build_import_program(batch)), stack.destroy)

@@ -1,6 +1,7 @@
-"""Decides which differences between a stack and its cloud are restored, and which stay. Pure functions.
+"""Decides which differences between a stack and its cloud are undone, and which are kept. All functions are pure.
 
-A property differs either because the program asks for something new, or because somebody changed it at the cloud: drift.
+A property differs either because the program declares a new value, or because somebody changed the property at the cloud. The
+second case is called drift.
 """
 
 from __future__ import annotations
@@ -78,9 +79,9 @@ def drifted_properties(change: Change, reading: ResourceReading) -> set[str]:
 
 
 def find_tolerated_drift(report: Report, policy: Policy) -> ToleratedDrift:
-    """Find the differences that are not restored: values that sloth does not own, and those whose restoration is unsafe.
+    """Find the differences that are not undone: values that sloth does not own, and values that are unsafe to restore.
 
-    Restoring is unsafe if it could restart or replace a resource.
+    Restoring a value is unsafe if that could restart or replace a resource.
     """
     tolerated = ToleratedDrift()
     for urn, change in report.changes.items():
@@ -160,8 +161,8 @@ def _list_kept_values(name: str, findings: Mapping[str, PropertyDiff], unsafe: C
 def plan_state_update(report: Report, policy: Policy, tolerated: ToleratedDrift) -> StateUpdate:
     """Choose between a refresh and a patch of Pulumi's state for each resource that is deleted or about to change.
 
-    A refresh stores all that the cloud returns. That would put user-data into the state, and make what is kept look like
-    something that the program once declared. Such resources get single properties instead.
+    A refresh stores everything that the cloud returns. For some resources, a refresh would put user data into the state, or make
+    preserved external values look as if the program had declared them. Only individual properties of such resources are patched.
     """
     update = StateUpdate()
     for urn, reading in report.readings.items():

@@ -134,10 +134,10 @@ def strip_color_markup(text: str) -> str:
 
 
 class Progress:
-    """Reports each resource of a stack as it starts and ends, and how many are done.
+    """Reports the start and end of each resource's change in a stack, and the number of finished resources.
 
-    Shows a total only if it was known before (0 = unknown): the engine discovers resources while it creates others, so its own
-    total would always look almost complete.
+    The total is shown only if it was known in advance, and a `total` of 0 means unknown. Pulumi discovers resources while
+    creating other resources, so Pulumi's own total would always look almost complete.
     """
 
     def __init__(self, emit: Emit, stack: str, total: int = 0) -> None:

@@ -1,4 +1,7 @@
-"""Reports once each value that was set outside sloth on a stack's resources. This machine remembers what it has reported."""
+"""Reports the values that were set outside sloth on a stack's resources.
+
+Each value is reported only once, because this machine remembers the reported values.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Finds the foreign servers that are in a cluster's network or behind its firewall."""
+"""Finds the servers that do not belong to a cluster but are in the cluster's network or behind its firewall."""
 
 from __future__ import annotations
 

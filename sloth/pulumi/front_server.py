@@ -1,7 +1,7 @@
-"""The plugin proxy process. Pulumi starts the proxy instead of a cloud's plugin, and the proxy starts that plugin.
+"""Implements the proxy process that Pulumi starts instead of a cloud's plugin. The proxy then starts that plugin.
 
-Calls about direct resources are answered here. All others are passed on byte for byte. The engine dials only ports, so
-each call is checked for its user.
+The proxy handles the calls about a `DirectResource` itself, and forwards all other calls unchanged. Pulumi connects to plugins
+only through ports, so the proxy checks which user made each call.
 """
 
 from __future__ import annotations

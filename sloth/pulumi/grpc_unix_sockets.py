@@ -1,7 +1,8 @@
-"""Moves the SDK's servers for the program and for events from loopback to Unix sockets that only this user can open.
+"""Moves the Pulumi SDK's program and event servers from loopback ports to Unix sockets that only this user can open.
 
-Whoever calls the program's server gets all its resources, with their secrets. The SDK has no setting for the address, but the
-engine hands both addresses to gRPC as they are (pulumi/pulumi, pkg/engine/plugin_host.go and pkg/backend/display/display.go).
+Any caller of the program's server receives all resources of the program, including their secrets. The SDK has no setting for the
+address, but Pulumi passes both addresses to gRPC unchanged (pulumi/pulumi, pkg/engine/plugin_host.go and
+pkg/backend/display/display.go).
 """
 
 from __future__ import annotations

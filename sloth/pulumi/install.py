@@ -42,9 +42,9 @@ def install_pulumi_cli(emit: Emit = ignore_event, *, authorities: str = "") -> P
 
 
 def install_plugin(sdk: Sdk, emit: Emit = ignore_event, *, locks: Sequence[Path] = (), authorities: str = "") -> Path:
-    """Install the SDK's plugin as pinned in the lock files `locks` (default: this machine's), and pin it in all of them.
+    """Install the SDK's plugin as pinned in the lock files `locks`, and pin the plugin in each of these files.
 
-    Raises MachinesError, ConfigError, StateError.
+    `locks` defaults to this machine's lock file. Raises MachinesError, ConfigError or StateError.
     """
     need = plugins.build_plugin_need(sdk)
     locks = locks or (data_dir() / LOCK,)

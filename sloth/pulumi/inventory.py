@@ -1,4 +1,7 @@
-"""Gathers the evidence for `sloth.model.ownership`: the survey, Pulumi's state, and deleted resources that are still listed."""
+"""Gathers the evidence from which `sloth.model.ownership` decides which cloud resources belong to a cluster.
+
+The evidence is the cloud's listing of resources, Pulumi's state, and the deleted resources that the cloud still lists.
+"""
 
 from __future__ import annotations
 
@@ -121,7 +124,7 @@ class Inventory:
         ]
 
     def list_untagged_in_state(self) -> list[Found]:
-        """List the resources in Pulumi's state that the survey does not assign to the cluster or to their node.
+        """List the resources in Pulumi's state that the cloud's listing does not assign to the cluster or to their node.
 
         Such a resource has lost its tags or was deleted.
         """
@@ -211,7 +214,10 @@ class Inventory:
         return find_unlisted(missing, self._record(), self.cloud.name, PulumiReader(self.cloud, self.stacks()[0].engine))
 
     def _resolve_ambiguous_name(self, item: Found) -> Iterator[Found]:
-        """Split an ambiguous name into the resource in Pulumi's state, and one foreign entry for its namesakes."""
+        """Resolve a name that several cloud resources share.
+
+        Yields the resource that is in Pulumi's state, and one entry, marked as foreign, for all other resources with that name.
+        """
         if not item.ambiguous:
             yield item
             return
@@ -270,9 +276,9 @@ class Inventory:
         return self._founded
 
     def _has_leftover_network(self, originals: CreatedResources) -> bool:
-        """Return whether shared resources have outlived the cluster's last node at this cloud.
+        """Return whether shared resources still exist after the cluster's last node at this cloud was removed.
 
-        A resource whose ID is only a name counts only if Pulumi's state has it.
+        If a resource's ID contains the resource's name, the resource counts only if it is in Pulumi's state.
         """
         left = [item for item in self._list() if may_serve_others(item) and originals.has(item) and not item.reusable]
         return any(item.name not in item.id or get_resource_key(item) in self.created() for item in left)
@@ -282,7 +288,10 @@ class Inventory:
         return [node for node in record.placements(self.cloud.name) if record.node(node).host_keys]
 
     def _complete_nodes_by_markers(self) -> frozenset[str]:
-        """Return the nodes of the stacks whose last operation succeeded, plus "" if the first stack is one of those."""
+        """Return the nodes of the stacks whose last operation succeeded.
+
+        The result also contains "" if the last operation of the cloud's first stack succeeded.
+        """
         settled: set[str] = set()
         for stack in self.stacks() if self.list_servers_in_state() else ():
             if note := success_marker.read_success_marker(stack.engine.work, stack.name):

@@ -35,7 +35,7 @@ Plans = Mapping[int, CloudPlan]
 
 @dataclass(kw_only=True)
 class KeptAddresses:
-    """The kept addresses of one cluster at one cloud. Methods can raise SlothError."""
+    """The public IP addresses that one cluster keeps for its nodes at one cloud. Methods can raise SlothError."""
 
     cloud: Cloud
     spec: ClusterSpec

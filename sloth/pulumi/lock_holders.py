@@ -40,8 +40,8 @@ class LockHolders:
     def gone(self, text: str) -> bool:
         """Return whether all lock holders in Pulumi's message `text` are dead, so that their locks can be removed.
 
-        Waits briefly for a live one on this machine and returns False (try again). Raises StateError if it runs too long, or on
-        another machine.
+        If a holder is still running on this machine, wait briefly and return False, so that the caller retries. Raises StateError
+        if the holder runs for too long or runs on another machine.
         """
         found = [match.groupdict() for match in _LINE.finditer(text)]
         here = [holder for holder in found if holder["host"] == socket.gethostname()]

@@ -1,7 +1,7 @@
 """Reads Pulumi's locks in a cluster's state, and removes the locks of dead Pulumi processes.
 
 A lock is a small JSON file below `.pulumi/locks/organization/PROJECT/STACK/` that names its creator (pulumi/pulumi,
-pkg/backend/diy/lock.go). The engine's own `cancel` deletes all of them without asking.
+pkg/backend/diy/lock.go). Pulumi's own `cancel` command deletes all locks without asking.
 """
 
 from __future__ import annotations

@@ -263,7 +263,7 @@ class CloudMachines(Machines):
         self.engine.command.end(STOP_TIMEOUT)
 
     def leftovers(self) -> Sequence[str]:
-        """Describe what `destroy` would delete."""
+        """Describe the resources that `destroy` would delete."""
         owners = self.owners()
         return [*(describe_resource(item, self.cloud.name) for item in owners.deletable), *owners.released_addresses]
 
@@ -347,7 +347,7 @@ class CloudMachines(Machines):
         return self._addresses.assign(plan(access=access, cluster_id=get_cluster_id(record)))
 
     def _preview_stacks(self, tasks: Mapping[str, Task]) -> tuple[list[Report], Answers]:
-        """Preview these stacks; return the changes and the outputs of the first."""
+        """Preview these stacks, and return the changes of every stack and the outputs of the first stack."""
         jobs = {name: lambda task=task: apply_stack.preview_changes(task) for name, task in tasks.items()}
         seen = run_supervised(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)
         return [report for report, _ in seen.values()], next((answers for _, answers in seen.values()), Answers())

@@ -1,6 +1,6 @@
-"""Implements `sloth.contracts.managed.Service` with one Pulumi stack.
+"""Manages a cloud's managed Kubernetes cluster with one Pulumi stack, implementing `sloth.contracts.managed.Service`.
 
-Every plan and change refreshes the state first: these clusters change by themselves, and have few resources.
+Every plan and change refreshes the state first, because managed clusters change by themselves and have few resources.
 """
 
 from __future__ import annotations
@@ -88,9 +88,9 @@ class PulumiManagedService:
         return self._inventory.verified()
 
     def select_protected(self, items: Sequence[Found]) -> Sequence[Found]:
-        """Return the protected resources, checking the cluster itself too if it has lost its tags.
+        """Return the resources that have deletion protection, checking the cluster itself even if it has lost its tags.
 
-        Otherwise the cluster would be left without its roles and network.
+        Without that check, a deletion would leave a protected cluster without its roles and network.
         """
         unmarked = [item for item in self._inventory.list_untagged_in_state() if item.token == self.service.cluster_type]
         return find_protected_resources(self.cloud, self.engine(), items, unmarked)
@@ -379,9 +379,10 @@ class PulumiManagedService:
         stack.remove()
 
     def _delete_by_type(self, tokens: Collection[str]) -> None:
-        """Delete the resources of these types, or all resources.
+        """Delete the resources of the types in `tokens`, or all resources if `tokens` is empty.
 
-        Those that are missing from Pulumi's state are deleted first, because nothing in the state can depend on them.
+        Resources that are missing from Pulumi's state are deleted first, because nothing in the state can depend on such
+        resources.
         """
         stack = PulumiStack(self.engine(), self.service.name)
         known = [x for x in stack.state().get("resources") or () if x["type"] in tokens or (not tokens and x.get("id"))]

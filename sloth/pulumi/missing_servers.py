@@ -1,4 +1,4 @@
-"""Checks whether the servers that are missing from a survey were deleted, and decides which of their nodes' resources stay."""
+"""Checks whether the servers that the cloud no longer lists were deleted, and decides which node resources to keep."""
 
 from __future__ import annotations
 
@@ -40,9 +40,10 @@ def require_servers_deleted(nodes: Collection[str], state: Iterable[Mapping[str,
 def select_unchanged_placements(
     cloud: str, record: Record, changing: Collection[str], found: Iterable[Found], inventory: Inventory
 ) -> Placements:
-    """Return the placements of the nodes outside `changing`, whose resources stay as they are. Raises MachinesError.
+    """Return the placements of the nodes that are not in `changing`, whose resources stay unchanged.
 
-    None gets a new server, since this run has no user-data for it. A member's deleted server stays in the engine's state.
+    These nodes never get a new server, because this run has no user data for them. If the server of a node that stays in the
+    cluster was deleted, the server remains in Pulumi's state. Raises MachinesError.
     """
     others = {name: placement for name, placement in record.placements(cloud).items() if name not in changing}
     held = {item.node for item in found if item.kind == "server"}

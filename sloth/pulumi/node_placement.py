@@ -1,4 +1,4 @@
-"""Turns a cloud's catalogue into the placements of new nodes, and measures the nodes that are placed."""
+"""Chooses the size, location and image of new nodes from a cloud's catalogue, and reads the sizes of existing nodes."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def _with_similar_sizes(catalogue: Catalogue, cloud: Cloud, spec: ClusterSpec, e
 
 
 def _with_existing_volume_sizes(placement: Placement, earlier: Placement) -> Placement:
-    """Keep the sizes of volumes that exist already: the phase Machines decides whether they grow."""
+    """Keep the sizes of the volumes that already exist, because the `Machines` phase decides whether a volume grows."""
     for disk, size in list_disks(earlier).items():
         if disk != SYSTEM_DISK and disk in list_disks(placement):
             placement = with_pending_growth(with_disk_size(placement, disk, size), disk, earlier.get(GROWING, {}).get(disk))
@@ -94,7 +94,10 @@ def _with_existing_volume_sizes(placement: Placement, earlier: Placement) -> Pla
 def measure_nodes(
     cloud: Cloud, spec: ClusterSpec, placements: Mapping[str, Placement], found: Sequence[Found], engine: Engine
 ) -> dict[str, MeasuredSizes]:
-    """Read the sizes of these nodes, and the prices of machine types that the record will follow. Raises MachinesError."""
+    """Read the sizes of these nodes, and the prices of changed machine types that will be saved in the state.
+
+    Raises MachinesError.
+    """
     stacks = {stack_layout.stack_name(cloud.name, int(placement.get("stack", 0))) for placement in placements.values()}
     state = [resource for name in sorted(stacks) for resource in PulumiStack(engine, name).resources()]
     parts = [part for name, placement in placements.items() for part in map_disks_to_resources(name, placement).values()]

@@ -16,7 +16,7 @@ class PluginApi:
     """A cloud API client that reads its settings from this process's environment. Failures raise LookupError."""
 
     def variable(self, name: str) -> str:
-        """Return a variable of the plugin's environment; "" if it is not set."""
+        """Return the value of an environment variable of the plugin, or "" if the variable is not set."""
         return os.environ.get(name, "").strip()
 
     def endpoint(self, default: str, *variables: str) -> str:

@@ -1,7 +1,7 @@
-"""Puts sloth's proxy (the "front") between Pulumi and a cloud plugin that cannot manage some kinds of resources.
+"""Puts sloth's proxy between Pulumi and a cloud plugin that cannot manage some kinds of resources.
 
-The engine prefers a plugin in PATH to its own (pulumi/pulumi, sdk/go/common/workspace/plugins.go). There it finds a script that
-starts `front_server`. See docs/decisions/0079-vultr-servers.md.
+Pulumi prefers a plugin in PATH to its own plugins (pulumi/pulumi, sdk/go/common/workspace/plugins.go), so sloth puts a script in
+PATH that starts the proxy. The proxy is also called the "front". See docs/decisions/0079-vultr-servers.md.
 """
 
 from __future__ import annotations

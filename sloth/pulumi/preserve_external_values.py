@@ -1,7 +1,9 @@
-"""Preserves values set outside sloth during an `up`: adds them to the program, then removes them from the stored inputs.
+"""Preserves the values that were set outside sloth during `pulumi up`.
 
-The engine stores all that it is given or has read as inputs, which must say only what sloth has declared. Until they are
-cleaned, each such resource has a receipt in the state, so that a killed run loses nothing, on whichever machine the next starts.
+The values are added to the program, and afterwards removed from the inputs in Pulumi's state. Pulumi stores every value that it
+receives or reads as an input, but the inputs must contain only the values that sloth declared. Until the inputs are cleaned, each
+affected resource has a note in the state (a "receipt"), so that a killed run loses nothing, even if the next run starts on
+another machine.
 """
 
 from __future__ import annotations
@@ -69,7 +71,8 @@ def _read_receipts(resource: Mapping[str, Any]) -> list[Kept]:
 def correct_stored_inputs(stack: PulumiStack, report: Report, marks: Mapping[str, Marks]) -> set[str]:
     """Remove the external values that an import or a killed run left in the report's stored inputs. Raises SlothError.
 
-    Returns the URNs of resources whose stored inputs are still those of an import, if anything looks edited.
+    If any change looks like an edit of the spec, return the URNs of the resources whose stored inputs still come from an import.
+    Otherwise, return an empty set.
     """
     pairs = [(change, report.readings[urn]) for urn, change in report.changes.items() if urn in report.readings]
     if all(changed_properties(change) == drifted_properties(change, reading) for change, reading in pairs):

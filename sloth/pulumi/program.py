@@ -41,7 +41,7 @@ class Answers:
 
 @dataclass(frozen=True, kw_only=True)
 class Adjustments:
-    """Changes to what the plugin declares that follow from a comparison with the cloud, by logical name."""
+    """The changes to a plugin's declared resources that result from a comparison with the cloud, keyed by logical name."""
 
     ignored: Mapping[str, Collection[str]] = field(default_factory=dict)  # paths that stay as they are
     kept: KeptByName = field(default_factory=dict)  # what others have set
@@ -62,11 +62,10 @@ def build_stack_program(
     off: Collection[str] = (),
     adjustments: Adjustments | None = None,
 ) -> Program:
-    """Build the Pulumi program of one stack. `shared` holds the IDs that another stack has created.
+    """Build the Pulumi program of one stack.
 
-    Without them, this stack declares the network.
-
-    `still`: whether a resource with this name must stay unchanged. `off`: servers to start.
+    `shared` holds the IDs of the resources that another stack has created. Without `shared`, this stack declares the network
+    itself. `still` returns whether the resource with a given name must stay unchanged. `off` lists the servers to start.
     """
 
     async def run() -> None:
@@ -123,10 +122,10 @@ def _disable_stack_traces() -> None:
 
 
 async def _wait_for_outputs() -> None:
-    """Wait until the outputs of all declared resources are known, or until one has failed.
+    """Wait until the outputs of all declared resources are known, or until an output has failed.
 
-    The SDK itself waits at the end for the first of all outstanding outputs, again and again, which is N² work (pulumi,
-    runtime/stack.py, wait_for_rpcs). Here each is awaited once.
+    At the end of a program, the SDK repeatedly waits for the first of all outstanding outputs, which takes quadratic time
+    (pulumi, runtime/stack.py, wait_for_rpcs). This function awaits each output only once.
     """
     from pulumi.runtime.settings import SETTINGS, _get_rpc_manager
 
@@ -237,7 +236,10 @@ def _declare_servers_running(cloud: Cloud, off: Collection[str]) -> None:
 
 
 def import_instead_of_create(ids: Ids) -> None:
-    """Import these resources unchanged instead of creating them. The next operation changes what differs."""
+    """Make the program import these resources unchanged instead of creating them.
+
+    The next Pulumi operation updates any properties that differ from the program.
+    """
     import pulumi
     from pulumi.runtime import register_stack_transformation
 

@@ -1,8 +1,7 @@
-"""Decides which values of a resource sloth owns: those that its program declares now or declared last time.
+"""Decides which values of a resource sloth owns: the values that the program declares now or declared in the last run.
 
-All other values are kept. Pure functions.
-
-It compares three values of each property: the program's, the state's input, and the cloud's. See docs/decisions/0075-owned.md.
+All other values are kept. Three values of each property are compared: the program's value, the input in Pulumi's state, and the
+cloud's value. All functions are pure. See docs/decisions/0075-owned.md.
 """
 
 from __future__ import annotations
@@ -30,7 +29,8 @@ _IDENTITIES = ("key", "name", "label")  # two entries of a list that agree in on
 class Kept:
     """A value on a resource that sloth does not own, and therefore preserves.
 
-    The program declares `value` or `entries` in addition to its own. Without either, it ignores the path.
+    The program declares `value` or `entries` in addition to sloth's own values. If neither is set, the program ignores changes at
+    `path`.
     """
 
     path: Path
@@ -307,7 +307,7 @@ def _without_empty(entry: Any) -> Any:
 
 
 def _without_defaults(value: Any) -> Any:
-    """Remove the defaults that a plugin has filled in, and its own notes, at every depth."""
+    """Recursively remove the defaults that a plugin has filled in, and the plugin's internal keys, which start with `__`."""
     if isinstance(value, list):
         return [_without_defaults(entry) for entry in value]
     if not _is_block(value):

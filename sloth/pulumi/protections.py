@@ -40,7 +40,7 @@ def find_protected_resources(cloud: Cloud, engine: Engine, items: Sequence[Found
 
 
 def refuse_after_failed_check(engine: Engine, summary: str, error: LookupError) -> None:
-    """Raise MachinesError for a failed check before a deletion; only warn if the user has waived such checks."""
+    """Raise MachinesError because a check before a deletion failed, or only warn if the user has waived such checks."""
     if os.environ.get(UNPROTECTED) != "1":
         hint = f"correct that; or, if you know that none is, run the same command with {UNPROTECTED}=1"
         raise MachinesError("cloud/protection-unknown", summary, detail=str(error), hint=hint) from None

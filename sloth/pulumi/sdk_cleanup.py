@@ -44,9 +44,9 @@ class SdkWarningFilter:
 def ignore_log_errors(program: Callable[[], T]) -> Callable[[], T]:
     """Wrap `program` so that failed log calls are ignored, which lets the SDK clean up after the Pulumi CLI has exited.
 
-    Its cleanup begins with a log message to the engine, and is skipped if that fails (pulumi, automation/_server.py, Run). The
-    program then stays suspended until it is garbage-collected, perhaps inside the next program, which gets its errors
-    (runtime/stack.py, run_in_stack: `finally`).
+    The SDK's cleanup begins by sending a log message to Pulumi, and is skipped if that call fails (pulumi, automation/_server.py,
+    Run). The program then stays suspended until it is garbage-collected. That can happen inside the next program, which then
+    receives the old program's errors (runtime/stack.py, run_in_stack: `finally`).
     """
     import grpc
     from pulumi.runtime.settings import get_engine

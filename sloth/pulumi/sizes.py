@@ -59,8 +59,8 @@ def measure_node(sizing: Sizing, node: str, placement: Placement, live: Live) ->
 def treat_resizes_as_drift(task: Task, report: Report) -> None:
     """Treat a larger disk or a different machine type as drift that is not undone, regardless of Pulumi's state.
 
-    The state has the cloud's size after an import, and a former one after a smaller increase in the spec. The engine would then
-    replace the volume, or switch the server off.
+    After an import, Pulumi's state has the cloud's size. If the spec increased the size by less than the cloud did, the state has
+    an earlier size. In both cases, Pulumi would otherwise replace the volume or switch the server off.
     """
     for urn, reading, path in _list_size_properties(task, report):
         live, declared = _value_at(reading.live, path), _value_at(reading.declared, path)

@@ -1,8 +1,8 @@
-"""Replaces the cloud's copy of the cluster's SSH key after a rotation, before any machine is created with it.
+"""Replaces the cloud's copy of the cluster's SSH key after a rotation, before any machine is created with the key.
 
-The engine must not do that itself. A key's name is unique, so it would delete the old key first, and with it every server
-that was created with that key (pulumi/pulumi, step_generator.go, calculateDependentReplacements). So the key is deleted in
-another stack, and its own stack recreates it like any resource that is missing.
+Pulumi must not replace the key itself. A key's name is unique, so Pulumi would first delete the old key, along with every server
+that was created with that key (pulumi/pulumi, step_generator.go, calculateDependentReplacements). The old key is therefore
+deleted in a separate stack, and the original stack recreates the key like any missing resource.
 """
 
 from __future__ import annotations
@@ -38,7 +38,10 @@ def list_retired_keys(record: Record | None, wanted: str) -> tuple[str, ...]:
 
 
 def compare_for_plan(task: Task) -> Comparison:
-    """Compare the stack with its cloud; a retired key is one update, which affects nothing else. Raises SlothError."""
+    """Compare the stack with its cloud, showing the replacement of an old SSH key as one update that affects nothing else.
+
+    Raises SlothError.
+    """
     comparison = compare_stack_with_cloud(task)
     key = _find_retired_key(task, comparison.report)
     if key is None or not key.text:
@@ -49,7 +52,7 @@ def compare_for_plan(task: Task) -> Comparison:
 
 
 def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
-    """Delete a retired key at the cloud, and compare again if there was one. Raises SlothError."""
+    """Delete the replaced SSH key at the cloud, and compare the stack again if a key was deleted. Raises SlothError."""
     key = _find_retired_key(task, comparison.report)
     if key is None:
         return comparison

@@ -38,8 +38,9 @@ _NULL_SECRET = {SECRET_KEY: "1b47061264138c4ac30d75fd1eb44270", "plaintext": "nu
 
 
 class PulumiStack:
-    """One stack, created on first use. It is never selected, because the CLI keeps the selection in a file that parallel runs
-    share.
+    """One Pulumi stack, which is created on first use.
+
+    sloth never selects the stack in the CLI, because the CLI keeps the selection in a file that parallel runs share.
     """
 
     def __init__(self, engine: Engine, name: str, *, refreshes: bool = False) -> None:
@@ -78,9 +79,10 @@ class PulumiStack:
             return self._run("plan", lambda stack, take: stack.preview(program=run, on_event=take, **how), make=make)
 
     def up(self, program: Program, *, total: int = 0, targets: Sequence[str] = ()) -> Report:
-        """Apply the program, or its part for the URNs `targets`. `total`: number of changes in the plan; 0 = unknown.
+        """Apply the program, or only the resources with the URNs in `targets`.
 
-        Raises SlothError; completed changes are in the state.
+        `total` is the number of changes in the plan, or 0 if unknown. Raises SlothError, in which case the completed changes are
+        still saved in the state.
         """
         progress = Progress(self.engine.emit, self.name, total)
         how = {**self._get_common_options(), **self._refresh, "target": list(targets) or None}
@@ -101,7 +103,7 @@ class PulumiStack:
 
     @contextmanager
     def editing(self) -> Iterator[list[dict[str, Any]]]:
-        """Yield the resources of the state, and write them back. Raises SlothError."""
+        """Yield the resources in Pulumi's state for editing, and save the edited state afterwards. Raises SlothError."""
         deployment = self.state()
         yield deployment.get("resources") or []
         self._write_state(deployment)
@@ -122,11 +124,14 @@ class PulumiStack:
             remaining = {key: ident for key, ident in remaining.items() if key not in gone | imported}
 
     def absent(self, cloud: Cloud, found: Mapping[Name, str]) -> set[Name]:
-        """Return at least one of these resources that does not exist, if there is any. Changes no state. Raises SlothError."""
+        """Return at least one resource of `found` that does not exist, or an empty set if all the resources exist.
+
+        Changes no state. Raises SlothError.
+        """
         return PulumiStack(self.engine.scratch(), SCRATCH)._import(cloud, found, EMPTY, "--preview-only")
 
     def _import(self, cloud: Cloud, found: Mapping[Name, str], sealed: Mapping[str, Sequence[str]], *options: str) -> set[Name]:
-        """Run one import; return the resources at which it stopped because they do not exist."""
+        """Run `pulumi import` once, and return the resources that stopped the import because they do not exist."""
         sealed = {**cloud.sealed, **sealed}
         about = {"version": version(cloud.sdk), "pluginDownloadUrl": cloud.sdk.server}
         wanted = [
@@ -202,9 +207,9 @@ class PulumiStack:
             self._write_state(deployment)
 
     def seen_off(self, names: Collection[str], starts: Mapping[str, tuple[str, Any, Any]]) -> None:
-        """Record that these servers are stopped. A refresh would add user-data in plain text.
+        """Record in Pulumi's state that these servers are stopped.
 
-        Raises SlothError.
+        The state is edited directly, because a refresh would add the user data in plain text. Raises SlothError.
         """
         deployment = self.state()
         for each in deployment.get("resources") or []:
@@ -281,7 +286,10 @@ class PulumiStack:
         self.engine.pulse.record_output()
 
     def _run(self, verb: str, act: Callable[[_Stack, Callable[[Any], None]], object], *, make: bool = True) -> Report:
-        """Run one operation: create a missing stack (or raise _NoStack), and remove a dead run's lock."""
+        """Run one Pulumi operation, removing the lock of a dead run if necessary.
+
+        A missing stack is created. If `make` is False, a missing stack raises _NoStack instead.
+        """
         holders = self._make_lock_handler()
         while True:
             with tracing.span(f"stack {self.name}", {"cloud.provider": self.engine.cloud}), use_private_unix_sockets():

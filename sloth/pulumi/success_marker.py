@@ -1,6 +1,7 @@
 """Stores a local marker for each stack, which records that the last operation succeeded, and with which program.
 
-With a matching note, a stack that agrees with its cloud needs no `up`. With any note, its state has missed nothing.
+If the marker matches the program and the stack agrees with its cloud, the stack needs no `up`. Any marker shows that the stack's
+state has missed no change.
 """
 
 from __future__ import annotations

@@ -57,10 +57,9 @@ def run_supervised(
 ) -> dict[str, T]:
     """Run all jobs in parallel and return their results in order.
 
-    The first Ctrl-C lets the jobs end in order; the second stops them at once. An engine without output for `stall` seconds
-    (by default a little longer than its plugin waits) is stopped, then killed.
-
-    Raises the jobs' errors, Interrupted, or MachinesError for a stopped engine.
+    The first Ctrl-C lets the jobs end cleanly; the second stops the jobs at once. A Pulumi process without output for `stall`
+    seconds (by default a little longer than its plugin waits) is stopped, then killed. Raises the jobs' errors, Interrupted, or
+    MachinesError for a stopped Pulumi process.
     """
     pulse.record_output()  # an engine that had nothing to do until now was not silent
     stall = stretched(stall or pulse.longest_wait + STALL_GRACE_SECONDS)

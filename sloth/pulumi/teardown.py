@@ -132,9 +132,9 @@ class Teardown:
         return later
 
     def _list_unshared_urns(self, stack: PulumiStack, owners: Owners) -> set[str]:
-        """List the URNs of the resources that no foreign server needs.
+        """List the URNs of the resources that no server outside the cluster needs.
 
-        Rules and routes are in no survey, and stay with their network.
+        The survey of the cloud does not list rules and routes, so rules and routes stay with their network.
         """
         of_nodes = [item for item in (*owners.others, *self.inventory.list_untagged_in_state()) if item.node]
         going = set(map(get_resource_key, [*owners.deletable, *of_nodes])) - set(map(get_resource_key, owners.in_use))

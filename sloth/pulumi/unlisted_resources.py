@@ -1,4 +1,7 @@
-"""Finds the servers and volumes that are in Pulumi's state but not in the survey, because a list lags or someone took them."""
+"""Finds the servers and volumes that are in Pulumi's state but missing from the cloud's resource listing.
+
+The listing may lag, or someone may have taken the resources over.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Saves the list of resources that a deletion could not prove to belong to the cluster.
 
-A copy with the cluster's tags is known as one only beside its original, which an interrupted `down` may have deleted.
+A copied resource with the cluster's tags is recognizable as a copy only while the original exists, and an interrupted `down` may
+have deleted the original.
 """
 
 from __future__ import annotations

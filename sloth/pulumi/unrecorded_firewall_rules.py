@@ -1,6 +1,6 @@
 """Finds firewall rules that a killed Pulumi process has created.
 
-No survey lists them, and an existing network would keep them.
+The survey of the cloud's resources does not list these rules, and the rules would remain in an existing network.
 """
 
 from __future__ import annotations

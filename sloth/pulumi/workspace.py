@@ -94,7 +94,10 @@ def prepare_work_directory(engine: Engine) -> None:
 
 
 def open_stack(engine: Engine, name: str) -> _Stack:
-    """Return the automation API's stack without the three processes that it starts after each `up` for unused data."""
+    """Open a stack of Pulumi's automation API.
+
+    The stack skips the three processes that the API normally starts after each `up`, because sloth does not use their data.
+    """
     from pulumi.automation import LocalWorkspace, Stack
 
     class Lean(Stack):

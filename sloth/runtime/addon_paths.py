@@ -1,4 +1,4 @@
-"""Checks that the files of addons exist and fit the spec, which the spec's rules cannot know."""
+"""Checks that the files of addons exist and fit the spec. Spec validation alone cannot check files."""
 
 from __future__ import annotations
 
@@ -13,9 +13,10 @@ from sloth.model.spec import AddonSpec
 
 
 def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]] = tuple) -> None:
-    """Check that the addons' directories, charts and values files exist next to the spec. Raises ConfigError or ManyErrors.
+    """Check that the addons' directories, charts and values files exist next to the spec.
 
-    A chart `A/B` that is no folder needs its version, unless it is `installed`: then it keeps the one that it has.
+    A chart `A/B` that is not a directory needs a version, unless the addon is in `installed` and so keeps its current version.
+    Raises ConfigError or ManyErrors.
     """
     file = Path(loaded.files[0])
     if not file.is_file():  # the spec comes from the record

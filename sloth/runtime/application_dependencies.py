@@ -25,10 +25,10 @@ def list_dependency_lines(
     resolved: Mapping[str, Sequence[str]] = EMPTY,
     losses: Mapping[str, int | None] = EMPTY,
 ) -> dict[str, str]:
-    """Return each application's line about the nodes it depends on, unless the cluster has a single node. Raises Interrupted.
+    """Return a line for each application about the nodes on which it depends, unless the cluster has a single node.
 
-    A plan names the entries that it is `changing`, whose present pods say nothing. `resolved` has the addresses in DNS by
-    application, and `losses` has the seconds that the backup of a database lags behind, by PVC.
+    `changing` names the applications that a plan changes; their current pods are ignored. `resolved` has the addresses in DNS by
+    application. `losses` has the seconds by which the backup of a database lags, by PVC. Raises Interrupted.
     """
     spec = cluster.spec
     entries = [entry for entry in spec.addons if is_application(entry) and entry.values.get("replicas", 1)]

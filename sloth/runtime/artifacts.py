@@ -85,10 +85,11 @@ def prepare_delivery(
     record: Record | None = None,
     etcd: str = "",
 ) -> Delivery:
-    """Return the artifacts for nodes of exactly this `version`. The versions in `beside` also keep their pins in sloth.lock.
+    """Return the artifacts for nodes of exactly this `version`.
 
-    The components are those of the `record`, if it has any; `etcd` overrides that one.
-    A run that only `compares` nodes also gets pinned artifacts that are not here. Raises SlothError.
+    The versions in `beside` also keep their pins in sloth.lock. The component versions come from `record` if the state has any;
+    `etcd` overrides the etcd version. A run that only `compares` nodes also gets pinned artifacts that are not on this machine.
+    Raises SlothError.
     """
     spec = loaded.spec
     makers = [registry.provider(name) for name in dict.fromkeys(pool.provider for pool in spec.pools)]
@@ -429,7 +430,7 @@ def _list_version_needs(spec: ClusterSpec, version: str, components: Components 
 
 
 def _list_recorded_needs(loaded: Loaded, version: str, record: Record | None) -> list[Need]:
-    """List the artifacts for `version`, with the components of the `record` if it has any."""
+    """List the artifacts for `version`, using the component versions in `record` if the state has any."""
     return _list_version_needs(loaded.spec, version, _choose_components(loaded, version, record))
 
 

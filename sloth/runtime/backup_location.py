@@ -1,4 +1,7 @@
-"""Opens the backups for commands that read them. Without `spec.backup.to`, that includes those on the control plane."""
+"""Opens the backup location for commands that read backups.
+
+Without `spec.backup.to`, the location includes the backups on the control-plane nodes.
+"""
 
 from __future__ import annotations
 

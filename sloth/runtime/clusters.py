@@ -38,11 +38,11 @@ Report = Callable[[str], None]
 
 
 class Selection(msgspec.Struct, frozen=True, kw_only=True):
-    """Selects a cluster, and the identity with which to access it.
+    """Selects a cluster, and the identity with which to access the cluster.
 
-    `context` or `kubeconfig` decide first; then `cluster`, a name that sloth knows; then `from_spec`, the cluster of the
-    spec file; else it is the kubeconfig's current context. `timeout`: seconds after which a request fails without a retry.
-    `overrides` change the context; with a server among them, and with `cluster` beside a context, the kubeconfig counts.
+    The order of precedence is: `context` or `kubeconfig`; `cluster`, a name that sloth knows; `from_spec`, the cluster of the
+    spec file; the kubeconfig's current context. `timeout` is the seconds after which a request fails without a retry. `overrides`
+    change the context. The kubeconfig is used if the overrides name a server, or if both `cluster` and a context are given.
     """
 
     cluster: str = ""

@@ -264,7 +264,7 @@ class Group(TyperGroup):
 
 
 def take_spec_argument(values: dict[str, Any], key: str = "file") -> None:
-    """Treat the argument as `--file`, so that hints name it too. Raises Typer's UsageError."""
+    """Treat the positional spec argument as `--file`, so that hints also name the file. Raises Typer's UsageError."""
     path = values[key]
     if path is None:
         return

@@ -1,4 +1,4 @@
-"""Chooses the components of a Kubernetes version: those that the cluster has, that are pinned, or that are current."""
+"""Chooses the component versions for a Kubernetes version: the cluster's, the pinned or the current versions."""
 
 from __future__ import annotations
 
@@ -96,14 +96,17 @@ def list_distribution_needs(spec: ClusterSpec, version: str, components: Compone
 
 
 def pin_components(loaded: Loaded, version: str, components: Components) -> None:
-    """Write the components to sloth.lock, unless it is a lock of an earlier sloth, which stays as it is. Raises StateError."""
+    """Write the components to sloth.lock. A lock file from an earlier sloth stays unchanged. Raises StateError."""
     earlier = _get_legacy_components(loaded.spec, version)
     implied = bool(earlier) and earlier.items() <= components.items()
     read_lock(lock_path(loaded)).pin_components(version, {} if implied else components)
 
 
 def _with_newest_runtimes(components: Components, *others: Components) -> Components:
-    """Raise runtimes and CNI plugins to the newest of all. The result is recorded, so that older data never lowers them."""
+    """Upgrade the runtimes and CNI plugins to the newest versions in `components` and `others`.
+
+    The result is saved, so that older data never lowers the versions.
+    """
     raised = {**components, **choose_cni_component(components, *others)}
     for name in raised.keys() & RUNTIMES:
         raised[name] = max((row.get(name, "") for row in (components, *others)), key=parse_version_numbers)

@@ -366,9 +366,10 @@ def run_context(
     replacing: Sequence[str] = (),
     silent: Collection[str] = (),
 ) -> Iterator[RunContext]:
-    """Open everything a run needs; events go to the log and to `options.user` (if `quiet`, only uploads). Raises SlothError.
+    """Open everything that a run needs, and yield the run's context.
 
-    The run passes the command's gate. With the lock it then admits this machine's address at the clouds.
+    Events go to the log and to `options.user` (if `quiet`, only uploads). The command's preconditions are checked first. A run
+    that holds the lock then allows this machine's address in the cloud firewalls. Raises SlothError.
     """
     from sloth.runtime.api_transport import KubeTransport, renew_if_expired
     from sloth.ssh.session import SshTransport

@@ -1,7 +1,7 @@
-"""Runs the work of a command that destroys something: for real, or as a dry run.
+"""Runs a destructive command, either for real or as a dry run.
 
-The work is the same function both times. In a dry run, its runs get rehearsing adapters, its questions are noted instead of
-asked, and it calls `end_dry_run` before the first change that no adapter stands in for, such as that of a file.
+Both modes call the same function. In a dry run, the function's runs get dry-run adapters, and confirmation questions are recorded
+instead of asked. The function calls `end_dry_run` before the first change that no adapter simulates, such as a change to a file.
 """
 
 from __future__ import annotations

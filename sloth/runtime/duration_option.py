@@ -28,7 +28,7 @@ class DurationOption:
     empty_is_zero: bool = False
 
     def declare(self, parameter: inspect.Parameter) -> inspect.Parameter:
-        """Return the parameter as Typer shall see it: an option that takes text."""
+        """Return the parameter as a Typer option that takes text."""
         option = typer.Option(self.name, metavar="TIME", help=self.help)
         default = None if parameter.default is None else _format_default(parameter.default)
         return parameter.replace(annotation=Annotated[str | None, option], default=default)

@@ -1,4 +1,7 @@
-"""Fetches the state for commands that read the record without a run, on a computer that has only the repository."""
+"""Fetches the cluster's state on a computer that has only the repository.
+
+Commands that read the state without starting a run use this module.
+"""
 
 from __future__ import annotations
 

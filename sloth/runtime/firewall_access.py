@@ -46,9 +46,9 @@ def allow_current_address(context: OpenRun) -> None:
 
 
 def reallow_recorded_address(context: OpenRun, record: Record) -> bool:
-    """Allow again the address that the run's initial `record` lists as allowed, because another computer may have replaced it.
+    """Allow the address in the run's initial `record` again, because another computer may have replaced the address.
 
-    Returns whether a cloud lets it in now. It saves no record: a phase may be running.
+    Returns whether a cloud now allows the address. Does not save the state, because a phase may be running.
     """
     is_admitted = False
     here = _find_own_address(context.loaded.spec, record)

@@ -37,10 +37,10 @@ from sloth.runtime.volume_inventory import with_volume_backups
 def probe_cluster_health(
     context: RunContext, *, more: str = "", first: str = "", quick: bool = False, api: bool = True, patience: float | None = None
 ) -> tuple[View, Cluster]:
-    """Probe a cluster of any kind. Raises SlothError.
+    """Probe the health of a cluster of any kind. Raises SlothError.
 
-    `more` is shell text that prints further facts on nodes; `first`, `api` and `patience` are those of `HealthProbe`.
-    `quick` is for those who ask again and again: it waits for no API server that is down, and starts no engine to ask the cloud
+    `more` is shell text that prints further facts on nodes. `first`, `api` and `patience` are passed to `HealthProbe`. `quick` is
+    for callers that poll: the probe does not wait for an API server that is down, and does not start Pulumi to query the cloud
     about a managed cluster.
     """
     if context.is_managed:
@@ -93,9 +93,9 @@ def complete_view(context: RunContext, view: View) -> View:
 
 
 def find_local_ingress(context: RunContext) -> dict[str, str] | None:
-    """Return this machine's ports that lead to the cluster's ingress. They are empty until `up` has opened them.
+    """Return this machine's ports that lead to the cluster's ingress. The values are empty until `up` opens the ports.
 
-    None if there is no ingress, or if the nodes have addresses of their own.
+    Returns None if there is no ingress, or if the nodes have their own addresses.
     """
     spec = context.loaded.spec
     if not has_ingress(spec):

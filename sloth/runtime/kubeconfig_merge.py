@@ -1,6 +1,7 @@
 """Edits the user's kubeconfig in place. Everything except the cluster's entries stays unchanged.
 
-Which files count, and which of them gets what is new, is as in kubectl (client-go: tools/clientcmd/config.go, ModifyConfig).
+The files to read, and the file that receives new entries, are chosen as in kubectl (client-go: tools/clientcmd/config.go,
+ModifyConfig).
 """
 
 from __future__ import annotations

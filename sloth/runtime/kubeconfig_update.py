@@ -1,7 +1,7 @@
-"""Points the user's merged kubeconfigs at the API's present address.
+"""Updates the user's merged kubeconfigs with the API server's current address.
 
-An entry is sloth's own if it has the cluster's name, its authority, and an address that the API once had.
-Those addresses are in a file, because the run that moves the API may be interrupted, or be a colleague's.
+An entry belongs to sloth if the entry has the cluster's name, the cluster's CA, and an address that the API once had. The former
+addresses are kept in a file, because the run that moves the API may be interrupted, or may be a colleague's run.
 """
 
 from __future__ import annotations

@@ -57,7 +57,7 @@ def find_newest_version(loaded: Loaded, asked: str, emit: Emit) -> str:
 def choose_restore_version(loaded: Loaded, record: Record, backup: str, emit: Emit) -> str:
     """Return the Kubernetes version with which to restore a backup whose version is `backup`. Raises ConfigError.
 
-    A running cluster keeps its own, unless its record was exported before an upgrade. New machines get the backup's.
+    A running cluster keeps its version, unless its state was exported before an upgrade. New machines get the backup's version.
     """
     if record.founded and minor(backup) <= minor(record.kubernetes_version):
         return record.kubernetes_version

@@ -58,7 +58,7 @@ def warn_if_provider_not_queried(context: OpenRun, machines: Machines) -> None:
 
 
 def _try_login(machines: Machines) -> None:
-    """Let the cloud's plugin look for credentials. The adapter keeps the survey, so the run pays for it once."""
+    """Let the cloud's plugin look for credentials by listing the machines. The adapter caches the list for the run."""
     try:
         machines.survey()
     except BaseException:

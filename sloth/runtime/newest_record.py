@@ -1,4 +1,4 @@
-"""Loads the record for commands that act on it outside a locked run."""
+"""Loads the newest state for commands that use the state outside a locked run."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from sloth.runtime.spec import state_of
 
 
 def load_newest_record(options: Options, loaded: Loaded) -> Record:
-    """Load the record, after updating it from a control-plane node if one responds.
+    """Load the state, after updating it from a control-plane node if a node responds.
 
-    Raises StateError if the two have diverged.
+    Raises StateError if the local state and the node's state replica have diverged.
     """
     state = state_of(options, loaded.spec.name)
     record = state.load() or Record(cluster=loaded.spec.name)

@@ -107,7 +107,10 @@ def build_pulumi_settings(
 
 
 def remove_pulumi_locks(cluster: str, root: Path, state: str) -> list[str]:
-    """Remove the locks of dead Pulumi processes, and return their owners. Raises StateError if one is alive on this machine."""
+    """Remove the locks of dead Pulumi processes, and return the locks' owners.
+
+    Raises StateError if an owner is still running on this machine.
+    """
     from sloth.pulumi.locks import unlock_all_stacks
 
     shelf, below = _open_state_storage(cluster, root, state)

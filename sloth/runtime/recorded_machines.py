@@ -1,4 +1,4 @@
-"""Supplies the machines from the record when this computer cannot query their provider."""
+"""Supplies the machines from the cluster's state when this computer cannot query their provider."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Recreates the spec file and sloth.lock from the record, for a process that has only the record."""
+"""Recreates the spec file and sloth.lock from the cluster's state, for a process that has only the state."""
 
 from __future__ import annotations
 

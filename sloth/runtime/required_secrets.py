@@ -26,9 +26,9 @@ NON_INTERACTIVE_KINDS = (
 
 
 def require_cloud_addon_secrets(loaded: Loaded) -> None:
-    """Check the cloud addons' secrets.
+    """Check the secrets of the cloud addons.
 
-    Raises CredentialsError if a variable or file is missing, ConfigError if pods cannot use it.
+    Raises CredentialsError if a variable or file is missing, and ConfigError if pods cannot use a secret.
     """
     for addon_spec in loaded.spec.addons:
         if addon_spec.enabled and get_addon_provider(addon_spec):

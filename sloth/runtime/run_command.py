@@ -1,4 +1,4 @@
-"""Run one command: print its outcome or its failure, and turn it into an exit code."""
+"""Runs one command, prints the command's outcome or failure, and returns the exit code."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def configure_streams() -> None:
 def execute(options: Options, work: Callable[[], Outcome], name: str = "") -> int:
     """Run a command, print its outcome or error, and return the exit code (docs/reference/exit-codes.md).
 
-    `name`: its words after `sloth`, without arguments, for its trace.
+    `name` names the trace. It consists of the command's words after `sloth`, without arguments.
     """
     try:
         with tracing.trace_command(name, options.user.warn) if name else nullcontext():

@@ -19,9 +19,10 @@ if TYPE_CHECKING:
 
 
 def find_runtime_patches(loaded: Loaded, version: str, record: Record) -> dict[str, str]:
-    """Return the patches that are later than what `up` would install with that Kubernetes version.
+    """Return the runtime patch versions that are newer than the versions `up` would install with Kubernetes `version`.
 
-    None for a version that the spec names, for a build, or during an upgrade, whose first nodes have theirs already.
+    No patch is returned for a runtime whose version the spec names, for a build from source, or during an upgrade, whose first
+    nodes already have their runtimes.
     """
     if record.upgrade or builds_artifacts(loaded):
         return {}

@@ -27,7 +27,8 @@ def with_errors(outcome: Outcome, errors: Sequence[SlothError]) -> Outcome:
 def with_unreachable_nodes(outcome: Outcome, cluster: Cluster, *, then: str = "sloth up") -> Outcome:
     """Add the unreachable nodes to an outcome, with their missed changes, their errors and the resulting exit code.
 
-    Call it last, when record and spec are saved. `then` is the command that catches a node up.
+    Call this function last, after the state and the spec are saved. `then` is the command that applies the missed changes to a
+    node.
     """
     names = cluster.silent_staying
     failure = build_unreachable_failure(cluster, then=then, beside=outcome.failure)

@@ -271,10 +271,11 @@ def _is_deleted(options: Options, cluster: str) -> bool:
 
 
 def state_address(options: Options, cluster: str) -> str:
-    """Return where the cluster's state is; empty for the data directory. Raises UsageError, StateError.
+    """Return the address of the cluster's state, or "" for the data directory. Raises UsageError or StateError.
 
-    `--state` wins. Then comes this computer's record or pointer, so that no edit of `spec.state` loses a cluster, and then
-    that field. It also counts for the other clusters that are there, such as linked ones.
+    `--state` takes precedence. Next comes this computer's state or its pointer to the state, so that an edit of `spec.state`
+    cannot lose a cluster. Last comes `spec.state`, which also applies to other clusters stored at that address, such as linked
+    clusters.
     """
     from sloth.state.backends import follow_pointers, open_state_store
 

@@ -87,7 +87,7 @@ def _is_same_project(first: Path, second: Path) -> bool:
 
 
 def remember_unapplied_spec(options: Options, loaded: Loaded) -> None:
-    """Remember a spec that the user has named but not applied, unless it could then lift `protect`."""
+    """Remember a spec that the user has named but not applied, unless remembering the spec could disable `protect`."""
     name = loaded.spec.name
     if _is_still_protected(options, loaded, peek_record(options, name)):
         options.user.warn(f"{loaded.files[0]} is not remembered as the spec of {name}, because it lacks its spec.protect")

@@ -39,7 +39,10 @@ class SpecFiles:
 
 
 def collect_spec(options: Options, record: Record, *, recorded: bool) -> SpecFiles:
-    """Collect the spec's files; if they are not on this machine, or with `recorded`, the spec of the last `up`."""
+    """Collect the spec's files.
+
+    If the files are not on this machine, or if `recorded` is set, collect the spec of the last `up` instead.
+    """
     loaded = None if recorded else find_cluster_spec(options, record.cluster)
     return collect_files(loaded, _MAX_BYTES) if loaded else _collect_from_record(record)
 

@@ -39,7 +39,10 @@ def finalize_spec(options: Options, loaded: Loaded, record: Record, command: Com
 
 
 def with_offered_minor(options: Options, loaded: Loaded, record: Record, adapters: Adapters) -> Loaded:
-    """Give a new cluster without a version a minor that its service or mirror has. Raises SlothError."""
+    """Choose a minor version that the managed service or mirror offers, if a new cluster's spec names no version.
+
+    Raises SlothError.
+    """
     kubernetes = loaded.spec.kubernetes
     if not loaded.omits_version or find_current_minor(record, loaded.files[0], kubernetes.distribution):
         return loaded

@@ -1,6 +1,6 @@
 """Moves a cluster's state to the address in `spec.state`, and leaves a pointer at the old address.
 
-A move writes the engine's state, then the record, then the pointer. Until the pointer is written, the old state is whole.
+A move writes Pulumi's state, then sloth's state, then the pointer. Until the pointer is written, the old state remains complete.
 """
 
 from __future__ import annotations

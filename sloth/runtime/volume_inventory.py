@@ -52,7 +52,7 @@ def inspect_volumes(context: RunContext, copies: Sequence[BackupCopy] | None = N
 def list_volume_backups(context: RunContext) -> list[BackupCopy]:
     """List the volume backups without saying whether the list is complete.
 
-    Only for callers that lose nothing if one is missed.
+    Use this function only if a missed backup does no harm.
     """
     return list(search_volume_backups(context).copies)
 
@@ -141,9 +141,9 @@ def _read_earlier_backups(rows: dict[str, Row], context: RunContext, claims: Seq
 
 
 def _read_until_nonempty_backup(volume: Volume, sizes: Mapping[str, Sequence[int]], read: _ReadCopies) -> None:
-    """Read backwards to the last volume backup with files.
+    """Read the volume backups from newest to oldest, until a backup contains files.
 
-    A file with the size of an empty volume backup is assumed to be one.
+    A backup file with the same size as an empty volume backup is assumed to be empty too.
     """
     of_empty: set[int] = set()
     for name in sizes:

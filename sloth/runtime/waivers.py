@@ -1,7 +1,7 @@
-"""On a terminal, a command asks instead of demanding one of its flags (docs/reference/consent.md).
+"""Asks the user on a terminal instead of demanding a flag that overrides a refusal (docs/reference/consent.md).
 
-A guard that can simply go on calls `ask_waiver`, and a yes lifts that one refusal. Where the flag shapes the whole run, the
-refusal carries its `waiver`, and `run_with_waivers` starts the command again. Guards against corruption do neither.
+A check that can simply continue calls `ask_waiver`, and a yes lifts only that refusal. If the flag affects the whole run, the
+refusal carries a `waiver`, and `run_with_waivers` restarts the command. Checks against corruption do neither.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ def can_waive(options: Options, flag: str) -> bool:
 
 
 def ask_waiver(options: Options, waiver: Waiver) -> bool:
-    """Return whether a person accepts it; False if nobody is asked."""
+    """Ask whether the user accepts the waiver. Return False if no user can be asked."""
     if not can_waive(options, waiver.flag):
         return False
     text = mask(waiver.text).rstrip()
@@ -40,7 +40,10 @@ def ask_waiver(options: Options, waiver: Waiver) -> bool:
 def run_with_waivers(
     work: Callable[..., Outcome], options: Options, values: Mapping[str, Any], parameters: Mapping[str, str]
 ) -> Outcome:
-    """Return `work(options, **values)`, repeated with each flag that its user grants. `parameters` are by flag."""
+    """Return `work(options, **values)`, and repeat the call with each flag that the user grants.
+
+    `parameters` maps flags to the keys of `values`.
+    """
     given = {flag for flag, name in parameters.items() if values.get(name) is True}
     if given.isdisjoint(_WITHOUT_QUESTIONS) and _is_interactive(options):
         options = replace(options, askable_flags=frozenset(parameters) - given)

@@ -73,7 +73,10 @@ class Files:
 
 
 class Control:
-    """One CIS control. A person decides if it is `manual` or has no checks. The hardening level `level` satisfies the control."""
+    """One CIS control.
+
+    A person must evaluate a control that is `manual` or has no checks. `level` is the hardening level that satisfies the control.
+    """
 
     def __init__(self, number: str, severity: Severity, title: str, *checks: Setting | Files, manual: bool = False) -> None:
         self.number, self.severity, self.title, self.checks = number, severity, title, checks

@@ -1,7 +1,7 @@
-"""Whether a host's firewall drops a new connection from an arbitrary address, read from the text of `nft list table`.
+"""Determines from `nft list table` whether a host's firewall drops a new connection from an arbitrary address.
 
-ufw, firewalld and iptables all end up there. A match that is not understood may or may not apply, so a port counts as
-closed only if it is on every path through the rules. Source: nft(8).
+The rules of ufw, firewalld and iptables all appear in that output. A match that sloth does not understand may or may not apply,
+so a port counts as closed only if the port is closed on every path through the rules. Source: nft(8).
 """
 
 from __future__ import annotations

@@ -35,9 +35,9 @@ def build_dry_run_requests(namespace: str) -> list[Request]:
 
 
 def build_invalid_level_request(namespace: str) -> Request:
-    """Build a request with an invalid level.
+    """Build a request with an invalid Pod Security level.
 
-    A server that accepts it has Pod Security off, so a lack of warnings means nothing.
+    A server that accepts the request has Pod Security disabled, so a lack of warnings means nothing.
     """
     return _build_label_request(namespace, "no-such-level")
 

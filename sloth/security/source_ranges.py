@@ -1,7 +1,8 @@
-"""Finds Services whose load balancer ignores their source ranges. The addons' manifests/ranges.yaml refuse new ones.
+"""Finds Services whose load balancer ignores their source ranges.
 
-A balancer that sends to NodePorts passes kube-proxy's own filter, which is only for packets to the balancer's address.
-gcp-ccm has no entry: it writes the ranges of field or annotation into a firewall rule.
+The addons' manifests/ranges.yaml refuse new Services of this kind. A load balancer that sends to NodePorts bypasses kube-proxy's
+own filter, which applies only to packets for the load balancer's address. gcp-ccm has no rule here, because it writes the ranges
+from the field or the annotation into a firewall rule.
 """
 
 from __future__ import annotations
@@ -85,9 +86,9 @@ def _check_hcloud_ranges(_service: Object, _groups_since: str) -> Verdict:
 
 
 def _check_annotation_ranges(service: Object, _groups_since: str) -> Verdict:
-    """Report ranges that only the annotation sets.
+    """Report source ranges that only the annotation sets.
 
-    DigitalOcean's getSourceRangeRules and kube-proxy, which filters at Azure, ignore it.
+    DigitalOcean's getSourceRangeRules and kube-proxy, which filters at Azure, both ignore the annotation.
     """
     if _get_spec(service).get("loadBalancerSourceRanges"):
         return None

@@ -7,7 +7,7 @@ from typing import Any
 
 
 def read_tenant_role_rules(role: str) -> list[dict[str, Any]]:
-    """Return the rules of a tenant's role, with those of the weaker roles; none for another name."""
+    """Return the rules of a tenant's role, including the rules of the weaker roles. An unknown role has no rules."""
     import yaml
 
     roles = yaml.safe_load(files("sloth.templates").joinpath("tenants/roles.yaml").read_text("utf-8"))

@@ -1,4 +1,4 @@
-"""Findings from OSV's advisories (ossf.github.io/osv-schema) and from Trivy's reports."""
+"""Builds scan findings from OSV's advisories (ossf.github.io/osv-schema) and from Trivy's reports."""
 
 from __future__ import annotations
 

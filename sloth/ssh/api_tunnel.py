@@ -49,9 +49,9 @@ _LINGER = 15.0  # seconds that the connection outlives its last channel
 class SshRoute:
     """A thread-safe SSH tunnel to the API server, which connects on first use.
 
-    If a node does not answer or its connection is lost, it switches to the next one. `endpoints` is asked once, in the
-    thread that needs it. `report` hears in words that something was passed over. `explain` may add to the error
-    that no node lets it in.
+    If a node does not respond or its connection is lost, the tunnel switches to the next node. `endpoints` is called once, in the
+    thread that needs the endpoints. `report` receives a message when a node is skipped. `explain` may add to the error that is
+    raised if no node accepts the login.
     """
 
     server_name = SERVER_NAME

@@ -1,6 +1,6 @@
-"""Authentication of both sides: logging in, and the accepted host keys.
+"""Logs in to a host and verifies the host's key.
 
-A host key that the login neither lists nor has an authority for is never accepted.
+A host key is accepted only if the login lists the key or has a CA for the key.
 """
 
 from __future__ import annotations

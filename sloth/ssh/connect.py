@@ -308,7 +308,7 @@ class Connector:
 
 
 def _retry_delay(tries: int, trouble: ConnectFailure, *, loopback: bool = False) -> float:
-    """Seconds until the next attempt.
+    """Return the seconds until the next attempt.
 
     Booting machines are tried often at first. Refused logins are repeated slowly, because hosts ban frequent attempts (fail2ban:
     5 in 10 minutes).

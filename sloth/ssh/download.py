@@ -66,7 +66,10 @@ def save_output(
     path: str = "",
     report: Report | None = None,
 ) -> SavedOutput:
-    """Run a script as root, with its output in `target` (mode 0600). Raises ConnectError, StepError, and leaves no file then."""
+    """Run a script as root, and save its output in `target` (mode 0600).
+
+    Raises ConnectError or StepError; no file is left after a failure.
+    """
     try:
         target.touch(mode=0o600)
         with explain_write_errors(target.parent), target.open("wb") as file:

@@ -85,7 +85,7 @@ def no_route_error(login: Login) -> ConnectError:
 def combine_route_errors(login: Login, own: Exception | None, others: Sequence[Exception]) -> Exception:
     """Build one error for a node that no route has reached.
 
-    `own` is the error of its own address, `others` those of the relays.
+    `own` is the error from the node's own address. `others` are the errors from the relays.
     """
     for failure in (own, *others):
         if failure and not isinstance(failure, (ConnectError, RelayDown)):

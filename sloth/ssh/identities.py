@@ -1,4 +1,4 @@
-"""The private keys that a login offers, in the order of OpenSSH: the agent's, then files.
+"""Offers private keys for a login in the same order as OpenSSH: first the agent's keys, then key files.
 
 Private keys are parsed once and shared by all connections.
 """

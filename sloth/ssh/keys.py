@@ -1,6 +1,6 @@
-"""SSH keys as text: new ed25519 pairs, fingerprints, known_hosts lines, and private keys in the user's files.
+"""Generates ed25519 key pairs, formats fingerprints and known_hosts lines, and parses the user's private keys.
 
-`cryptography` does the work.
+The `cryptography` library does the work.
 """
 
 from __future__ import annotations
@@ -150,9 +150,10 @@ def sign_with_agent_certificate(key: paramiko.PKey) -> paramiko.PKey:
 
 
 def tolerate_agent_refusal(key: paramiko.PKey, report: Callable[[], None]) -> paramiko.PKey:
-    """Treat an agent's refusal to sign as a rejected key, so that the next key is tried. Paramiko would end the connection.
+    """Treat an agent's refusal to sign as a rejected key, so that the next key is tried.
 
-    Unlike ssh, paramiko has each key sign before it knows whether the host takes it, also a security key that is not plugged in.
+    Paramiko would otherwise end the connection. Unlike ssh, paramiko requests a signature from each key before knowing whether
+    the host accepts the key, even from a security key that is not plugged in.
     """
     import paramiko
 

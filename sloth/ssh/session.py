@@ -1,4 +1,4 @@
-"""Sessions on nodes: a batch of steps is one shell program, sent and answered in one round trip."""
+"""Implements SSH sessions on nodes. A batch of steps runs as one shell program, in one round trip."""
 
 from __future__ import annotations
 
@@ -44,10 +44,10 @@ class SshSession:
         self._is_busy = self._has_failed = False
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
-        """Run the steps in order and stop after the first failure: one round trip, and one or two for each file sent.
+        """Run the steps in order, and stop after the first failure.
 
-        Before the first of several files, one more finds out how many bytes are due.
-        Raises ConnectError, or StepError if the time or output limit is exceeded.
+        The steps take one round trip, plus one or two for each uploaded file. Before the first of several files, one more round
+        trip determines how many bytes must be sent. Raises ConnectError, or StepError if the time or output limit is exceeded.
         """
         if len(steps) == 1 and isinstance(steps[0], Feed):
             return [self._run_feed_step(steps[0])]

@@ -1,7 +1,8 @@
 """Starts a command through a sudo that may ask for a password.
 
-The password is sent only in answer to sudo's prompt: where sudo asks for none, a shell would run it as a command.
-What is learned lasts as long as the process, so that neither a retry nor a server's next round repeats a wrong password.
+The password is sent only in response to sudo's prompt, because without a prompt a shell would run the password as a command.
+Accepted and rejected passwords are remembered until the process ends, so that neither a retry nor a server's next run repeats a
+wrong password.
 """
 
 from __future__ import annotations

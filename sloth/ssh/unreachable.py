@@ -34,9 +34,10 @@ class UnreachableNodes:
         self._failures: dict[str, _Failure] = {}
 
     def note_answer(self, login: Login) -> None:
-        """Note that a node has responded.
+        """Record that a node has responded.
 
-        If it was unreachable, forget all failures: its fix, such as a firewall rule, may have fixed the others too.
+        If the node was unreachable, forget all failures, because the same fix, such as a firewall rule, may have fixed the other
+        nodes too.
         """
         if login.node in self._failures:
             self._failures.clear()

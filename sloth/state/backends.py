@@ -1,4 +1,4 @@
-"""Selects the store of records by address: an object store, a directory, or sloth's data directory."""
+"""Selects the state store by its address: an object store, a directory, or sloth's data directory."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 def _is_local_state(url: str) -> bool:
     """Return whether no state address is set. Raises UsageError if $SLOTH_STATE is set but empty.
 
-    It usually comes from a missing CI secret: `up` would find no cluster in the local state and create a second one.
+    An empty value usually comes from a missing CI secret. `up` would then find no cluster in the local state and create a second
+    cluster.
     """
     if not url and os.environ.get("SLOTH_STATE") == "":
         raise UsageError(
@@ -94,7 +95,7 @@ def is_same_store(one: str, other: str, data: Path) -> bool:
 def open_move_source(url: str, data: Path, cluster: str) -> RecordStore:
     """Open a state that is about to move.
 
-    Use the generated key if it fits, as the passphrase is already that of the new location.
+    Use the generated key if the key decrypts the state, because the configured passphrase already belongs to the new location.
     """
     from sloth.state.crypt import Unsealable, parse_sealed
     from sloth.state.file_store import StateFile

@@ -1,4 +1,4 @@
-"""Records as encrypted objects in an object store, with the layout of a directory and compare-and-swap."""
+"""Stores states as encrypted objects in a bucket, with compare-and-swap and the same layout as in a directory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Opens the store of connections to clusters that sloth did not create. The store is encrypted with the records' key."""
+"""Opens the store of connections to clusters that sloth did not create. The store uses the state's encryption key."""
 
 from __future__ import annotations
 

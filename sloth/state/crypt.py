@@ -47,7 +47,7 @@ class Envelope(Protocol):
         """Return a new 32-byte data key, plain and wrapped. Raises CredentialsError."""
 
     def unwrapped(self, wrapped: bytes) -> bytes:
-        """Unwrap a data key. Raises WrongPassphrase if another key wrapped it, or for another cluster."""
+        """Unwrap a data key. Raises WrongPassphrase if the data key was wrapped by another key or for another cluster."""
 
     def before(self) -> Secret:
         """The passphrase for records from before this service was used. Raises CredentialsError."""
@@ -141,9 +141,9 @@ def unseal(sealed: Sealed, keys: Keys) -> bytes:
 
 
 def _derive_candidate_keys(keys: Keys, header: dict[str, Any]) -> Iterator[tuple[bytes, bytes]]:
-    """The key, and a check value that detects a wrong passphrase without revealing the key.
+    """Yield the key, with a check value that detects a wrong passphrase without revealing the key.
 
-    Then those for older encodings of the same passphrase.
+    Then yield the keys and check values for older encodings of the same passphrase.
     """
     kdf, salt = header["kdf"], base64.b64decode(header["salt"], validate=True)
     if kdf == "kms":

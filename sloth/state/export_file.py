@@ -1,6 +1,7 @@
-"""The format of `sloth state export`: a record, and what else a new machine needs.
+"""Defines the format of `sloth state export`: the state, and the other data that a new machine needs.
 
-The content is the record's JSON with one more field, `kit`. It is encrypted like a record (`sloth.state.crypt`), or plain.
+The content is the state's JSON with one more field, `kit`. The file is either encrypted like a state (`sloth.state.crypt`) or
+plain.
 """
 
 from __future__ import annotations

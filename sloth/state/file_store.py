@@ -1,4 +1,4 @@
-"""Records as encrypted files, one folder per cluster, with atomic compare-and-swap."""
+"""Stores states as encrypted files, in one directory per cluster, with atomic compare-and-swap."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _GUARDS = ("lock", "guard", "record.guard")
 class StateFile(RecordStore):
     """Implements `sloth.contracts.state.StoredState` in a directory. Raises UsageError for an invalid cluster name.
 
-    `data` = sloth's data directory with the generated key, if it is another one.
+    `data` is sloth's data directory, which holds the generated key, if that directory differs from `root`.
     """
 
     def __init__(self, root: Path, cluster: str, keys: Callable[[], Keys], data: Path | None = None) -> None:

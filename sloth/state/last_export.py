@@ -1,6 +1,7 @@
-"""Remembers which backups the last export can find and decrypt on another machine. The backups contain everything else.
+"""Remembers which backups can be found and decrypted on another machine with the last export.
 
-The note is not in the record: an export takes no lock, and a new revision would make saved plans stale.
+The backups contain everything else. This note is not stored in the state, because an export takes no lock, and a new revision
+would make saved plans stale.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""A cluster's lock file, which names its owner. The owner renews it; the lock of a dead owner is taken over.
+"""Locks a cluster with a file that names the owner. The owner renews the lock; a dead owner's lock is taken over.
 
 flock(2) guards each compare-and-swap, so that exactly one of two processes wins; people and other hosts see the file. A heartbeat
-shows whether an owner on another host is alive. If the clock says that it is old, any of the clocks may be wrong, so the lock is
-watched: only one that does not change has a dead owner.
+shows whether an owner on another host is alive. A heartbeat may look old only because a clock is wrong, so the lock is watched:
+the owner counts as dead only if the lock does not change.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The secret that encrypts records: the user's passphrase, or by default a random key in a private file."""
+"""Reads the secret that encrypts the state: the user's passphrase, or by default a random key in a private file."""
 
 from __future__ import annotations
 
@@ -52,9 +52,10 @@ def normalize_passphrase(raw: bytes) -> str:
 
 
 def list_passphrase_encodings(text: str) -> list[bytes]:
-    """Return the encodings from which to derive keys: the current one, then those of records from before normalization.
+    """Return the passphrase's encodings from which to derive keys: the current encoding, then the older encodings.
 
-    A variable kept its line ending, a file its byte-order mark, letters stayed decomposed, and the locale decoded the bytes.
+    States from before passphrase normalization may use an older encoding: a variable kept its line ending, a file kept its
+    byte-order mark, letters stayed decomposed, and the locale decoded the bytes.
     """
     now = text.encode()
     before = [now + b"\n", now + b"\r\n", codecs.BOM_UTF8 + now, unicodedata.normalize("NFD", text).encode()]

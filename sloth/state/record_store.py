@@ -1,6 +1,6 @@
-"""Common logic of all stores for records: compare-and-swap, history, and never overwriting an unreadable record.
+"""Implements the logic that all state stores share: compare-and-swap, history, and protection of unreadable states.
 
-Subclasses define how to read and write.
+An unreadable state is never overwritten. Subclasses define how to read and write.
 """
 
 from __future__ import annotations
@@ -167,9 +167,9 @@ class RecordStore(ABC):
             self._lock.give_back()
 
     def delete(self, keep: Record | None = None) -> None:
-        """Remove everything that belongs to the cluster, including the lock. Raises StateError if another run holds it.
+        """Remove everything that belongs to the cluster, including the lock. Raises StateError if another run holds the lock.
 
-        With `keep`, that record is saved first and stays, and so does the lock.
+        If `keep` is given, that state is saved first, and both that state and the lock remain.
         """
         if keep is None:
             self._remove()

@@ -42,7 +42,7 @@ def with_newer_ssh_keys(record: Record, present: Record) -> Record:
 def _with_keys_of_other_machines(merged: Record, record: Record, present: Record) -> Record:
     """Keep the old key for machines that `present` does not know.
 
-    A restore onto other machines creates a key that never reaches them.
+    A restore onto other machines creates a key that the original machines never receive.
     """
     made = {name: node for name, node in record.nodes.items() if node.host_keys and not node.host}
     unknown = [name for name, node in made.items() if set(node.host_keys).isdisjoint(present.node(name).host_keys)]

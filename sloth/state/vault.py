@@ -1,6 +1,7 @@
 """Stores cluster connections as encrypted files. Reading the directory reveals only the names of the clusters.
 
-How they are sealed and how files are written is given from outside: `sloth.state.connections` has what sloth itself uses.
+The caller supplies the functions that encrypt and write the files. `sloth.state.connections` supplies the functions that sloth
+itself uses.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Small charts as plain lines of text. They need no colour, and have a form in ASCII."""
+"""Draws small charts as plain lines of text. The charts need no colour, and have an ASCII form."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ _LOCAL_MODES = 3  # index in the result of tcgetattr
 
 
 def is_background_job(terminal: IO[str]) -> bool:
-    """Return whether the terminal belongs to another job. Changing its modes would then stop this one."""
+    """Return whether the terminal belongs to another job. Changing the terminal's modes would then stop this job."""
     try:
         return os.tcgetpgrp(terminal.fileno()) != os.getpgrp()
     except (OSError, ValueError):  # no job control

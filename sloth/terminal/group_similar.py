@@ -1,4 +1,4 @@
-"""Combines lines that many nodes have in common. JSON, the log and `--debug` keep them all."""
+"""Combines output lines that many nodes have in common. JSON, the log and `--debug` keep all lines."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ _ERASE = (b"\x7f", b"\x08")
 def read_password(question: str, terminal: int) -> str:
     """Read a line without echo from the file descriptor `terminal`. Return "" after Ctrl-D or Ctrl-C.
 
-    `getpass` will not do: Ctrl-C reaches only the main thread, and would leave this one waiting with the echo off.
+    `getpass` is unsuitable: Ctrl-C reaches only the main thread, and would leave the reading thread waiting with the echo off.
     """
     before = termios.tcgetattr(terminal)
     hidden = termios.tcgetattr(terminal)

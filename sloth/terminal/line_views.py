@@ -48,10 +48,11 @@ class _NodeLine(NamedTuple):
 class PlainView:
     """Prints a line when a phase starts and ends, and a line for each node that changed, failed or took long.
 
-    A node may run several scripts in a phase, so its line comes when the phase ends. Failures and warnings come at once.
-    No carriage returns, no colours. Phases without work print nothing.
+    A node may run several scripts in a phase, so the node's line is printed when the phase ends. Failures and warnings are
+    printed at once. The output has no carriage returns and no colours. Phases without work print nothing.
 
-    With `told`, a phase that comes again is silent until it has news, and the error alone tells of a failed node.
+    If the output history `told` is given, a repeated phase prints nothing until it has something new to report, and a failed node
+    is reported only by the error.
     """
 
     def __init__(self, stream: TextIO, told: OutputHistory | None = None, *, debug: bool = False) -> None:

@@ -36,7 +36,10 @@ def can_redraw(console: Console) -> bool:
 
 
 class RichView:
-    """Shows events on a terminal. Without the filter `told`, it is verbose: it names steps and prints each phase and note."""
+    """Shows events on a terminal.
+
+    Without the output history `told`, which filters messages, the view is verbose: it names steps and prints each phase and note.
+    """
 
     def __init__(self, console: Console, told: OutputHistory | None = None, *, clock: Callable[[], float] = time.time) -> None:
         self._console = console

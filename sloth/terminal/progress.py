@@ -1,4 +1,4 @@
-"""Progress data built from events: running phases, their nodes, and long operations such as builds. Draws nothing."""
+"""Builds progress data from events: running phases, their nodes, and long operations such as builds. Draws nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tables of nodes, doctor and providers. Their input is the data of `--output json`."""
+"""Prints the tables of nodes, `sloth doctor` checks and providers, from the same data as `--output json`."""
 
 from __future__ import annotations
 

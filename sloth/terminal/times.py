@@ -1,4 +1,4 @@
-"""Times and ages as people read them."""
+"""Formats times and ages in a human-readable form."""
 
 from __future__ import annotations
 

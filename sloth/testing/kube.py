@@ -1,7 +1,7 @@
 """An in-process fake Kubernetes API server for tests. It serves real HTTP on loopback, without admission or controllers.
 
-It holds to what `tests/kube` proves of a real kube-apiserver: versions, paging, watches with bookmarks and 410, patches, apply
-with field owners, dry runs. Beyond that it gives faults that a real server does not give on demand.
+The fake behaves as `tests/kube` shows a real kube-apiserver to behave: versions, paging, watches with bookmarks and 410, patches,
+apply with field owners, and dry runs. The fake can also inject faults that a real server does not produce on demand.
 """
 
 from __future__ import annotations
@@ -49,10 +49,11 @@ class _Server(ThreadingHTTPServer):
 
 
 class FakeKube:
-    """The fake API server, used as a context manager. `connection` reaches the server, and `requests` lists all requests so far.
+    """The fake API server, used as a context manager.
 
-    `execute`: exec runs programs of this machine and port-forward connects to its loopback, for whoever knows the token, which is
-    a random one then. `protocols`: what it speaks on streams.
+    `connection` reaches the server, and `requests` lists all requests so far. With `execute`, exec runs programs on this machine
+    and port-forward connects to this machine's loopback, for anyone who knows the token; the default token is then random.
+    `protocols` lists the stream protocols that the server supports.
     """
 
     poll_seconds = 0.02  # how long it may take to stop

@@ -1,6 +1,6 @@
 """Stores and serves the pod logs of the fake API server. A test writes the lines, and clients can follow the log.
 
-What it answers is what the API server and kubelet answer (kubernetes.io, API reference, PodLogOptions).
+The responses match those of the real API server and kubelet (kubernetes.io, API reference, PodLogOptions).
 """
 
 from __future__ import annotations

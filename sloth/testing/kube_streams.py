@@ -1,7 +1,7 @@
 """Serves the streams of the fake API server. Exec and attach run local programs, and port-forward connects to loopback.
 
-Only a server that was made with `execute=True` does so. It answers as the API server and kubelet 1.36 with containerd do, which
-tests/e2e/test_kube_streams.py holds it to.
+Only a server created with `execute=True` serves streams. The responses match those of the API server and kubelet 1.36 with
+containerd, as tests/e2e/test_kube_streams.py verifies.
 """
 
 from __future__ import annotations

@@ -12,8 +12,8 @@ from sloth.model.step import Do, Put, Result, Script, Step, Upload
 def rehearse(script: Script[Any], answers: Mapping[str, Result | str] | None = None) -> list[Step]:
     """Return all steps that the script yields, in order.
 
-    A step whose title is in `answers` gets that Result (or a successful one with that output); others get what a rehearsal
-    predicts for a new node.
+    A step whose title is in `answers` gets that Result, or a successful Result with that output. Other steps get the result that
+    a dry run predicts for a new node.
     """
     given = answers or {}
     steps: list[Step] = []

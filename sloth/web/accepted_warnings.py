@@ -1,7 +1,8 @@
 """Stores the warnings that users have accepted in the web UI.
 
-They are kept in a ConfigMap, which is read and written as the caller: RBAC decides, all servers agree, and they end with the
-cluster. `spec.scan.exceptions` needs a spec and a run, which members and foreign clusters lack.
+The acceptances are kept in a ConfigMap, which is read and written as the caller. RBAC therefore controls access, all servers see
+the same acceptances, and the acceptances are deleted with the cluster. `spec.scan.exceptions` is not used, because it needs a
+spec and a run, which team members and clusters that sloth did not create lack.
 """
 
 from __future__ import annotations

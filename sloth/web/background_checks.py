@@ -1,4 +1,4 @@
-"""Runs checks in the background, because a browser has six connections and must not spend them waiting for dead clusters."""
+"""Runs checks in the background, so that a browser's six connections are not spent waiting for unreachable clusters."""
 
 from __future__ import annotations
 

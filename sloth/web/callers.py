@@ -16,9 +16,8 @@ Kind = Literal["ticket", "browser", "token"]
 class Session:
     """The login of a local `user`, of an identity provider's grant, or, if neither is set, of the owner.
 
-    `name` is the name that clusters see.
-
-    The `id` opens nothing: it is a digest of the cookie, or the `jti` of a token that needs a signature.
+    `name` is the name that clusters see. The `id` alone grants no access: the `id` is a digest of the cookie, or the `jti` of a
+    token that also needs a signature.
     """
 
     id: str

@@ -78,9 +78,8 @@ class Guard:
     def _limit_body(self, scope: Scope, receive: Receive) -> Receive:
         """Wrap `receive` to limit the body size, even for a body without a declared length.
 
-        A large body requires a login here, because FastAPI parses a body before it authenticates the sender.
-
-        It turns any error but HTTPException into a 400, and Starlette's own limit answers in plain text.
+        A large body requires a login here, because FastAPI parses a body before authenticating the sender. FastAPI turns any
+        error but HTTPException into a 400, and Starlette's own limit responds in plain text.
         """
         size = 0
 

@@ -45,10 +45,10 @@ def is_temporary_error(error: SlothError) -> bool:
 async def run_short_watch(
     client: AsyncClient, watch: Watch, accept: str = JSON, query: tuple[tuple[str, str], ...] = (), end: float = math.inf
 ) -> AsyncGenerator[list[Event], None]:
-    """Yield an empty batch when the watch is open, then the changes after `watch.version`, which advances. Raises SlothError.
+    """Yield an empty batch when the watch is open, then the changes after `watch.version`, which advances.
 
-    `watch` is new for each round. It keeps no objects, so the caller can keep less of them.
-    `end` is a time of the event loop at which to stop early.
+    Pass a new `watch` for each request. The watch stores no objects, so the caller can store only the parts that it needs. `end`
+    is the event loop's time at which to stop early. Raises SlothError.
     """
     wanted, clock = watch.plan(), asyncio.get_running_loop().time
     assert isinstance(wanted, Follow)  # noqa: S101  it has a version

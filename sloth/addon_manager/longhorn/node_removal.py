@@ -1,9 +1,9 @@
 """Removes a node from Longhorn after the node has left Kubernetes.
 
-Longhorn tries that itself, but its webhook refuses while the node allows scheduling or has replicas
-(webhook/resources/node/validator.go). A new machine of that name then takes no replica, because its disk has another UUID. And
-a complete replica on a node that Kubernetes lacks keeps the budgets of the volume's other nodes from being lifted
-(`ListVolumePDBProtectedHealthyReplicasRO`).
+Longhorn tries to remove the node itself, but its webhook refuses while the node allows scheduling or has replicas
+(webhook/resources/node/validator.go). A new machine with the same name then gets no replicas, because its disk has a different
+UUID. Also, a complete replica on a node that has left Kubernetes prevents Longhorn from lifting the disruption budgets of the
+volume's other nodes (`ListVolumePDBProtectedHealthyReplicasRO`).
 """
 
 from __future__ import annotations

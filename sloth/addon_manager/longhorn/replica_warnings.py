@@ -10,7 +10,7 @@ from sloth.model.text_formatting import pluralize
 
 
 def list_replica_warnings(spec: ClusterSpec) -> list[str]:
-    """Warn of volumes that stay degraded, and of those that block drains."""
+    """Return warnings if the spec's Longhorn volumes would stay degraded or would block drains."""
     entry = next((entry for entry in spec.addons if entry.name == ADDON and entry.enabled), None)
     field = load_addon_for_spec(entry).values.get("properties", {}).get("replicas") if entry else None
     if entry is None or field is None:  # the latter: a user's own addon of that name

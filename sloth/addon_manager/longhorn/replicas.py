@@ -103,7 +103,7 @@ def get_volume_handle(persistent_volume: Object) -> str:
 
 
 def describe_volume(volume: Object) -> str:
-    """Return `claim shop/orders` for Longhorn's Volume, or `volume pvc-1` if it has no claim."""
+    """Return a label for a Longhorn Volume, such as `PVC shop/orders`, or `volume pvc-1` if the volume has no PVC."""
     claim = volume.get("status", {}).get("kubernetesStatus") or {}
     return f"PVC {claim['namespace']}/{claim['pvcName']}" if claim.get("pvcName") else f"volume {volume['metadata']['name']}"
 

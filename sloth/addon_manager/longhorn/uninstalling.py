@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 def refuse_volumes_in_use(client: Client) -> None:
-    """Raise KubernetesError if a pod has one of Longhorn's volumes, which nothing could detach or repair afterwards."""
+    """Raise KubernetesError if a pod uses a Longhorn volume.
+
+    After Longhorn's removal, nothing could detach or repair the volume.
+    """
     owners = (item["spec"].get("claimRef") for item in client.each("persistentvolumes") if get_volume_handle(item))
     claims = {(owner["namespace"], owner["name"]) for owner in owners if owner}
     users = [

@@ -76,7 +76,7 @@ class WorkEstimate:
 def estimate_work(build: Build, toolchain: Toolchain, folders: set[str]) -> WorkEstimate:
     """Estimate the remaining work of a build, and download missing modules. Raises MachinesError.
 
-    `folders`: packages that an earlier build of this run compiles; this one's are added.
+    `folders` holds the packages that earlier builds of this run compile. The packages of this build are added to `folders`.
     """
     out, problem = _run_go_list(build, toolchain, {})
     if problem:

@@ -31,11 +31,11 @@ _REVISION = 2  # raised when this module makes other bytes of the same sources
 
 
 class GoBuilder:
-    """Builds artifacts from their Go module directories, by default below `sources`, into a store, with one toolchain.
+    """Builds artifacts into a store with one toolchain, from Go module directories that are below `sources` by default.
 
-    `meanwhile` are jobs that mostly wait for the network and run next to the compiler. `http` and `registries` are for
-    the files of addons. `other_folders` are the module folders of the whole cluster, and `pinned_recipes` those of its lock:
-    they choose among a folder's module files.
+    `meanwhile` are jobs that mostly wait for the network and run while the compiler works. `http` and `registries` are used for
+    the files of addons. `other_folders` are the module directories of the whole cluster, and `pinned_recipes` are the recipes in
+    the cluster's lock file. These two arguments decide which of a directory's module files is used.
     """
 
     def __init__(

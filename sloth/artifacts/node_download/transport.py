@@ -1,6 +1,6 @@
-"""A transport that lets each node download the files of `Upload` steps, and uploads the files that a node cannot download.
+"""A transport that lets each node download the files of `Upload` steps, and uploads files if the download fails.
 
-Phases and stamps see the same steps either way, so the choice is made anew for each node in each run.
+Phases and stamps see the same steps in both cases, so the method is chosen again for each node in each run.
 """
 
 from __future__ import annotations

@@ -53,9 +53,9 @@ def list_healthy_parts(verdicts: Sequence[Verdict]) -> set[str]:
 
 
 def apply_verdicts(found: Sequence[Cause], verdicts: Sequence[Verdict], *, is_routine: bool) -> list[Cause]:
-    """Return one cause for each fault of these applications, and the other causes that do not follow from those faults.
+    """Return one cause for each fault of these applications, and the other causes that do not follow from the faults.
 
-    Unless the user has reported trouble, the log lines and guesses about a workload that is well are left out.
+    Log lines and guesses about a healthy workload are omitted, unless the user has reported a problem.
     """
     well = list_healthy_parts(verdicts) if is_routine else set()
     causes = [each for each in found if not (each.subject in well and _is_overruled(each))]

@@ -1,4 +1,4 @@
-"""The result of a diagnosis."""
+"""Defines `Cause`, the type of one finding of a diagnosis."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ Weight = Literal["fault", "choice", "suspicion", "passing"]
 class Cause(Finding):
     """A finding of a diagnosis. Only the evidence may quote a log or an `env` value; `summary` and `advice` never do.
 
-    `leads` are where to look further: a cause that is found there takes the place of this one.
+    `leads` are the objects to examine next. A cause that is found in such an object replaces this cause.
     """
 
     severity: Severity = Severity.CRITICAL

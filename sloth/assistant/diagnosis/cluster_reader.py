@@ -135,7 +135,7 @@ class Reader:
         return True
 
     async def attempt(self, what: str, work: Callable[[], Coroutine[Any, Any, T]], key: Hashable = None) -> T | None:
-        """Run a check that may be refused or fail, and note it as checked or not."""
+        """Run a check that may be refused or may fail, and record whether the check succeeded."""
         try:
             result = await self.once((what, key), work)
         except SlothError as error:
@@ -203,7 +203,10 @@ class Reader:
         return found
 
     async def list(self, kind: str, namespace: str = EVERYWHERE, selector: Map | None = None) -> Objects:
-        """List the objects of a kind; empty if they cannot be read. Use it in rules that conclude nothing from an absence."""
+        """List the objects of a kind, or return an empty list if the objects cannot be read.
+
+        Use this method only in rules that conclude nothing from a missing object.
+        """
         return [*(await self.try_list(kind, namespace, selector) or ())]
 
     async def list_names(self, kind: str, namespace: str = EVERYWHERE, fields: str = "") -> builtins.list[str] | None:

@@ -113,7 +113,7 @@ def _quote_line(line: CountedMessage) -> CountedMessage:
 
 
 async def _read_last_lines(reader: Reader, item: Object) -> list[str]:
-    """Return the last log lines of a workload, because a program may log what it waits for without calling that an error."""
+    """Return the last log lines of a workload, because a waiting program may log the reason without reporting an error."""
     for pod in await choose_pods_for_logs(reader, item):
         status = (
             find_by_name(list_started_containers(pod), pod["spec"]["containers"][0]["name"]) or list_started_containers(pod)[-1]

@@ -57,7 +57,7 @@ class Complaint:
 
     @cached_property
     def reports_trouble(self) -> bool:
-        """Whether the user may have seen a fault, and does not only ask if there is one."""
+        """Whether the user may have seen a fault, rather than only asking whether a fault exists."""
         if self.names_symptom or self._request is None:
             return self.names_symptom
         plain = normalize_sentence(self.text).lower()

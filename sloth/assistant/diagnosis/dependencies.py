@@ -1,4 +1,4 @@
-"""Checks the Services that a container's variables or the question name, even if no log reports a failed call."""
+"""Checks the Services that are named in a container's variables or in the question, even if no log shows a failure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The variables and configuration objects of a container."""
+"""Reads a container's environment variables, and lists the configuration objects that the container uses."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ def _get_domain(name: str) -> str:
 async def _examine_namespace_deletion(reader: Reader, item: Object) -> list[Cause]:
     """Diagnose a terminating namespace from its conditions.
 
-    They are defined in pkg/controller/namespace/deletion/status_condition_utils.go of Kubernetes.
+    Kubernetes defines the conditions in pkg/controller/namespace/deletion/status_condition_utils.go.
     """
     said = {name: text(each, "message") for name, each in index_conditions(item).items() if each.get("status") == "True"}
     if not said:

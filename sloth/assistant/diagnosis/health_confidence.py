@@ -80,7 +80,7 @@ async def describe_healthy_evidence(reader: Reader, facts: Facts) -> str:
 
 
 def _explain_unproven_job(item: Object) -> str:
-    """Say why a Job or CronJob has not shown that it works."""
+    """Return the reason why a Job or CronJob is not yet known to work."""
     if item["kind"] == "Job" and summarize_state(item)[0] == "good":  # it may hang
         return "it has not finished"
     if item["kind"] != "CronJob":
@@ -102,7 +102,7 @@ def _list_idle_workloads(reader: Reader) -> list[str]:
 
 
 def _is_idle(item: Object) -> bool:
-    """Tell whether a workload has neither pods nor a successful run by which to judge it."""
+    """Return whether a workload has neither pods nor a successful run, so that its health cannot be judged."""
     kind = to_target(item).kind
     if kind in WORKLOADS:
         return not count_pods(item)[1]

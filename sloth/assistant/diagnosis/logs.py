@@ -36,7 +36,7 @@ _SCRATCH = re.compile(r"(?<![\w/.-])(/tmp|/var/tmp|/var/run|/run|/var/(?:cache|l
 
 
 def quote_log(log: Sequence[str]) -> tuple[Evidence, ...]:
-    """Quote the last log lines. If they contain no error, quote the most recent earlier errors before them."""
+    """Quote the last log lines. If these lines contain no error, first quote the most recent earlier errors."""
     last = log[-_SHOWN:]
     earlier = [] if any(map(is_error, last)) else list(filter(is_error, log))[-2:]
     return create_evidence("log", *earlier, *last)
@@ -59,7 +59,7 @@ def get_question_topic(case: Case) -> str:
 async def explain_log(case: Case, log: Sequence[str], evidence: Sequence[Evidence], *, ended: bool) -> Cause | None:
     """Return the cause for the newest log line that a rule recognizes.
 
-    Many errors are harmless unless the program has `ended` after them.
+    `ended` tells whether the program has exited. Many errors are harmless unless the program exits afterwards.
     """
     log = [line for line in log if not is_stack_frame(line)]
     earlier = list(filter(is_error, log[:-_READ]))[-_READ:]

@@ -1,6 +1,7 @@
 """Finds causes below Kubernetes, over SSH: the problems of `sloth recover` and the findings of `sloth health`.
 
-What follows from another cause is left out: a machine that is off also silences its mesh pairs and its etcd member.
+Consequences of another cause are omitted. For example, a machine that is off also makes its mesh connections and its etcd member
+unreachable.
 """
 
 from __future__ import annotations

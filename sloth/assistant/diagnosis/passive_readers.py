@@ -25,7 +25,7 @@ _OWNERS = (*WORKLOADS, "replicasets.apps", "jobs.batch", "cronjobs.batch")
 
 
 class PassiveReader(Reader):
-    """Reads only objects, events and logs, and for one object the listening ports."""
+    """Reads only objects, events and logs. In the diagnosis of a single object, also reads the listening ports."""
 
     def __init__(self, scope: Scope) -> None:
         super().__init__(scope, "health")  # who opens a page reports no trouble
@@ -53,7 +53,7 @@ class SurveyReader(PassiveReader):
     def __init__(self, scope: Scope, counts: LogCounts | None = None) -> None:
         """Create a reader. `counts` are the log counts from this user's last survey of the same cluster or namespace.
 
-        They are updated, so that successive surveys rotate through the logs.
+        The reader updates `counts`, so that successive surveys rotate through the logs.
         """
         super().__init__(scope)
         self.counts = {} if counts is None else counts

@@ -142,7 +142,7 @@ def _merge_log_failures(causes: Sequence[Cause]) -> list[Cause]:
 
 
 def _hurts_only_callers(cause: Cause, other: Cause) -> bool:
-    """Tell whether `cause` keeps requests from a program, and so cannot explain what fails in that program's log."""
+    """Return whether `cause` only stops requests from reaching a program, and so cannot explain the program's log errors."""
     return cause.code == "listens-on-loopback" and other.code in _COUNTED and cause.subject == other.subject
 
 
@@ -153,7 +153,7 @@ def _is_commonly_harmless(reader: Reader, cause: Cause) -> bool:
 
 
 def _sort_causes_before_symptoms(causes: Sequence[Cause]) -> list[Cause]:
-    """Move each cause above the first symptom that it may explain."""
+    """Move each cause above the first symptom that the cause may explain."""
     ordered: list[Cause] = []
     for cause in causes:
         at = next((at for at, other in enumerate(ordered) if _may_explain(cause, other)), len(ordered))

@@ -154,7 +154,7 @@ def format_headline(data: Row) -> str:
 
 
 def _format_applications(data: Row) -> str:
-    """Write the verdict of a single application, or of those among several that are not healthy."""
+    """Format the verdict of a single application. If there are several, format only the unhealthy applications."""
     rows = data["applications"]
     shown = [row for row in rows if len(rows) == 1 or row["severity"] != "healthy"]
     return "\n".join(f"Application {row['name']} ({row['severity']}): {row['words']}. Version {row['version']}." for row in shown)
@@ -180,7 +180,10 @@ def _choose_evidence(evidence: Sequence[Row]) -> list[Row]:
 
 
 def _choose_facts(data: Row, shown: Collection[str]) -> list[tuple[str, str]]:
-    """Choose the errors, warnings and newest lines that the causes have not shown. `shown` has the shapes of their evidence."""
+    """Choose the errors, warnings and newest log lines that the causes do not already show.
+
+    `shown` holds the deduplication keys of the causes' evidence.
+    """
     rows = [("error", row) for row in data["errors"]]
     rows += [] if data["causes"] else [("warning", row) for row in data["warnings"]]
     current = [(label, row) for label, row in rows if row["standing"] == "current"]

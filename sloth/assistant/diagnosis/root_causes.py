@@ -1,6 +1,7 @@
-"""Traces a fault from one object, or from the whole cluster, along the leads to the root causes.
+"""Traces a fault from one object, or from the whole cluster, to the root causes.
 
-A rule examines one object. Where the fault may lie elsewhere its cause names leads, and what is found there takes its place.
+A rule examines one object. If the fault may lie elsewhere, the rule's cause names leads, which are the objects to examine next. A
+cause that is found at a lead replaces the first cause.
 """
 
 from __future__ import annotations

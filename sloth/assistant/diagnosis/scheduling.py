@@ -1,7 +1,7 @@
 """Explains why a pod cannot be scheduled.
 
-The scheduler's message counts only the first reason of each node, so selectors, volumes and taints are reckoned here from the
-nodes. Its texts: kubernetes, pkg/scheduler/framework/plugins.
+The scheduler's message counts only the first reason of each node, so this module checks selectors, volumes and taints against the
+nodes. The matched messages are from pkg/scheduler/framework/plugins in Kubernetes.
 """
 
 from __future__ import annotations

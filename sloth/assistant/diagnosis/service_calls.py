@@ -170,7 +170,7 @@ def find_service(case: Case, host: str, services: Sequence[Object]) -> Object | 
 def _find_mentioned_services(
     case: Case, words: str, services: Sequence[Object], *, addresses_only: bool = False
 ) -> dict[str, tuple[Object, int | None]]:
-    """The Services that a text names, each with the port if it has one."""
+    """Find the Services that a text names, each with its port if the text gives a port."""
     called: dict[str, tuple[Object, int | None]] = {}
     for each in list(_ADDRESS.finditer(words))[:200]:
         is_address = each[2] or "." in each[1] or words[: each.start()].endswith(("//", "@"))

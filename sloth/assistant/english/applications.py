@@ -96,6 +96,9 @@ def parse_application_question(text: str, known: Sequence[Verdict]) -> Applicati
 
 
 def _build_name_pattern(workload: str, process: str) -> str:
-    """Return a pattern for the names of a process, such as `emails` for `mail`. `db` is left out: it is every database's role."""
+    """Return a pattern that matches the names of a process, such as `emails` for `mail`.
+
+    The name `db` is omitted, because `db` is the role of every database.
+    """
     names = re.escape(workload) if process == "db" else f"{re.escape(workload)}|e?{re.escape(process.removesuffix('s'))}(?:s|er)?"
     return rf"(?<!\S)(?:{names})(?!\S)"

@@ -1,6 +1,7 @@
 """Matches a sentence against rules. A rule lists phrases in any order; the remaining words are the name of an object.
 
-A change is understood only if every word has its place: `do not`, `if`, `all` and `tomorrow` never have one.
+A request for a change is accepted only if the rule accounts for every word. No such rule accepts `do not`, `if`, `all` or
+`tomorrow`.
 """
 
 from __future__ import annotations

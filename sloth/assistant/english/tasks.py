@@ -1,4 +1,4 @@
-"""Finds the everyday task that a question about an application means, among those in tasks.yaml."""
+"""Matches a question about an application to one of the everyday tasks in tasks.yaml."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ __all__ = ["anomalies", "cost", "count_fitting_pods", "forecast", "simulate_fail
 
 
 async def forecast(scope: Scope) -> Answer:
-    """Predict when disks, memory, pod capacity and etcd will be full. Like the other functions here, it raises SlothError."""
+    """Predict when disks, memory, pod capacity and etcd will be full. Raises SlothError, as all functions here do."""
     return await _build_answer(scope, "forecast", await report_forecasts(Evidence(scope)))
 
 

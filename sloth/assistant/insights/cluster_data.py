@@ -60,11 +60,10 @@ class RecordedCluster:
 
 
 class Evidence:
-    """Reads and caches the cluster data for one report.
+    """Reads and caches the cluster data for one report. Methods raise SlothError.
 
-    `machines` says whether the state and the nodes may be read; by default, only the owner may. Methods raise SlothError.
-
-    `read_kept` stands in for `read_node_history`, for a server that keeps its result.
+    `machines` says whether the state and the nodes may be read; by default, only the owner may read them. `read_kept` replaces
+    `read_node_history` in a server that caches the node history.
     """
 
     def __init__(

@@ -51,7 +51,7 @@ async def suggest_pool_savings(evidence: Evidence, report: Report) -> None:
 
 
 def _measure_peak_usage(history: History, nodes: Sequence[str], now: float) -> Amounts | None:
-    """The sum of each node's highest memory, and of the 95th percentile of its CPU."""
+    """Sum each node's peak memory usage, and each node's 95th percentile of CPU usage."""
     used = {"cpu": 0, "memory": 0}
     for name in nodes:
         series = history.nodes[name].series if name in history.nodes else {}

@@ -1,4 +1,7 @@
-"""Decides whether a question is about an application, and answers from its verdict or with the intent for one of its parts."""
+"""Detects and answers questions about an application.
+
+The answer comes from the application's health verdict, or from the intent for one of the application's parts.
+"""
 
 from __future__ import annotations
 
@@ -167,9 +170,9 @@ def _has_reliable_intent(request: Request) -> bool:
 
 
 def _is_topic_useful(topic: str, processes: Sequence[Process]) -> bool:
-    """Return whether `topic` is more useful than the states of the parts.
+    """Return whether an answer about `topic` is more useful than the states of the application's parts.
 
-    It is not for a diagnosis of several parts, or for the log of a job that has not run.
+    The states are more useful for a diagnosis of several parts, and for the log of a job that has not run.
     """
     if topic == "why":
         return len(processes) == 1 and processes[0].role != "job"

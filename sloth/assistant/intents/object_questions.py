@@ -59,7 +59,10 @@ def parse_time_span(question: Question) -> float | None:
 
 
 async def find_kind(question: Question, words: str) -> Resource | None:
-    """Return the resource kind that `words` name, such as `pods` or `config maps`, or None if they are not only a kind."""
+    """Return the resource kind that `words` name, such as `pods` or `config maps`.
+
+    Return None unless the words consist only of the name of a kind.
+    """
     word = words.replace(" ", "")
     if word and word != "it" and "/" not in word:
         with suppress(UsageError):

@@ -63,7 +63,7 @@ class ModelChat:
         self._budget = Budget(model.context, measure_json_bytes([self._system, self._tools]))
 
     async def ask(self, text: str) -> AsyncGenerator[str | ToolUse | Answer, None]:
-        """Yield text as it comes and each use of a tool, and last the whole answer with its plans. Raises SlothError."""
+        """Yield the streamed text and each tool call, and finally the whole answer with its plans. Raises SlothError."""
         asked = {"role": "user", "content": await self._toolbox.hide_secrets(text)}
         question = _QuestionState([*(dict(each) for each in self.messages), asked])
         for _ in range(MOST_TURNS):

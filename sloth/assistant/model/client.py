@@ -40,7 +40,7 @@ class ModelClient:
     async def complete(
         self, messages: Sequence[Message], tools: Sequence[Message], most_tokens: int, reply: Reply
     ) -> AsyncGenerator[str, None]:
-        """Fill `reply`, and yield its text as it comes. Raises SlothError, Overflow."""
+        """Stream the model's response into `reply`, and yield each new piece of text. Raises SlothError or ContextOverflow."""
         model = self._model
         request = {"model": model.name, "messages": messages, "tools": tools, "stream": True}
         try:

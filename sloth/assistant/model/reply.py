@@ -43,7 +43,10 @@ class Reply:
     _by_index: dict[int, Call] = field(default_factory=dict)
 
     def add(self, chunk: Any) -> str:
-        """Take a chunk, or a whole answer; return its new text. Raises TypeError, AttributeError, LookupError for other JSON."""
+        """Add a stream chunk or a whole response to the reply, and return the new text.
+
+        Raises TypeError, AttributeError or LookupError if the JSON has another structure.
+        """
         self.prompt_tokens = int((chunk.get("usage") or {}).get("prompt_tokens") or self.prompt_tokens)
         if not chunk.get("choices"):
             return ""

@@ -106,9 +106,9 @@ def _is_local_model(url: str, name: str) -> bool:
 
 
 async def _read_share_setting(scope: Scope, assistant: AssistantSpec) -> frozenset[str] | None:
-    """Return the data that the cluster shares, or None if this is not set.
+    """Return the kinds of data that the cluster shares with a model, or None if the setting is absent.
 
-    An unreadable setting may be a ban, so it shares nothing.
+    If the setting cannot be read, nothing is shared, because the setting might forbid sharing.
     """
     if scope.cluster.source == "record":
         return None if assistant.share is None else frozenset(assistant.share)

@@ -93,7 +93,10 @@ async def probe_service_connection(client: AsyncClient, pod: Map, service: Map, 
 
 
 def _get_probeable_service_name(service: Map) -> str:
-    """Return NAME.NAMESPACE. An ExternalName and hand-made endpoints may lead to any host, so they are refused."""
+    """Return the Service's NAME.NAMESPACE.
+
+    An ExternalName Service or a Service with manual endpoints is refused, because such a Service may lead to any host.
+    """
     name = f"{service['metadata']['name']}.{service['metadata']['namespace']}"
     if service["spec"].get("type") == "ExternalName" or not service["spec"].get("selector"):
         raise build_probe_error(f"{name} selects no pods, and probes stay inside the cluster")

@@ -1,4 +1,7 @@
-"""Defines the tools for a model. A tool's docstring is all that the model knows, and goes with every request: keep it short."""
+"""Defines the tools that a language model can call.
+
+Keep each tool's docstring short. The docstring is the model's only description of the tool, and is sent with every request.
+"""
 
 from __future__ import annotations
 

@@ -40,7 +40,7 @@ class Batch:
 
     @property
     def segments(self) -> range:
-        """The sequence numbers of its segments."""
+        """The sequence numbers of the batch's WAL segments."""
         return range(_parse_segment_number(self.first), _parse_segment_number(self.last) + 1)[:_MAX_SEGMENTS]
 
     def is_signed_by(self, public_key: str) -> bool:
@@ -104,9 +104,9 @@ def read_chain(location: BackupLocation, base: VolumeCopy, public_key: str | Non
 
 
 def _select_signed(location: BackupLocation, archive: str, batches: Sequence[Batch], public_key: str) -> Iterator[Batch]:
-    """Yield the batches with a valid signature. A group of names that this computer has verified before is not verified again.
+    """Yield the batches with a valid signature. A group of names that this computer has already verified is not rechecked.
 
-    A name contains the signature and all that is signed, so the same name always has the same result.
+    A name contains both the signature and all the signed data, so the same name always has the same result.
     """
     for start, members in groupby(sorted(batches, key=lambda batch: batch.file), lambda batch: batch.last[:_GROUP_DIGITS]):
         group, name = list(members), f"{archive}/{start}"

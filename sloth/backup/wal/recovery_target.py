@@ -80,9 +80,10 @@ def read_signed_chain(
 def plan_replay(
     location: BackupLocation, base: StoredVolumeBackup, ring: Sequence[Keys], target: float, damaged: Mapping[str, str]
 ) -> Replay:
-    """Select the batches that lead from a base backup to the target. Raises UsageError if they end before it, and StateError.
+    """Select the batches that lead from a base backup to the recovery target.
 
-    `damaged` maps the name of each corrupt file to an error message.
+    `damaged` maps the name of each corrupt file to an error message. Raises UsageError if the batches end before the target. Also
+    raises StateError.
     """
     copy = base.copy
     chain = read_signed_chain(location, base, ring, damaged)

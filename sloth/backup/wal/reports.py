@@ -1,4 +1,4 @@
-"""Reads what ship_log.sh reports about each database, and compares that with the WAL archive."""
+"""Parses the report of ship_log.sh about each database, and compares the report with the WAL archive."""
 
 from __future__ import annotations
 

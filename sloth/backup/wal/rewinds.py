@@ -26,8 +26,8 @@ class Rewind:
     def has_undone(self, stored: StoredVolumeBackup) -> bool:
         """Return whether a backup has data from before the restore. Such a backup may also have been created during the restore.
 
-        An archive is named after its first backup, and a restored database begins a new one. So a wrong clock cannot make its
-        backups count as undone.
+        A WAL archive is named after its first backup, and a restored database begins a new archive. A wrong clock therefore
+        cannot make the restored database's backups count as undone.
         """
         is_in_old_archive = "" < stored.copy.log.partition(".")[0] <= self.newest
         return stored.manifest.name <= self.newest or (is_in_old_archive and stored.copy.taken <= self.finished)

@@ -56,7 +56,7 @@ def _find_implied_context(options: Options) -> str:
 
 
 def list_deployed_apps(target: KubeTarget, name: str) -> list[Application]:
-    """List the applications in the target's namespace. A name is also looked for in its own namespace. Raises SlothError."""
+    """List the applications in the target's namespace, or else in the namespace called `name`. Raises SlothError."""
     with target.client(warns=False) as client, retry_through_outages(target.say):
         for namespace in dict.fromkeys(filter(None, [client.namespace, "" if target.namespace else name])):
             try:

@@ -1,4 +1,7 @@
-"""Deploys, rolls back and restarts through the API alone, from the revision that is stored in the application's namespace."""
+"""Deploys, rolls back and restarts an application through the Kubernetes API alone.
+
+The commands start from the revision that is stored in the application's namespace.
+"""
 
 from __future__ import annotations
 

@@ -93,7 +93,7 @@ def _has_restarted(pod: Object) -> bool:
 
 
 def _show_saved_log(app: Application, process: str, lines: Sequence[str], what: str, tail: int | None) -> Outcome:
-    """Return the lines that a deploy saved before it deleted their pods."""
+    """Return the log lines that a deploy saved before deleting the pods that wrote the lines."""
     if process:
         lines = [line for line in lines if line.startswith(f"[{app.get_deployment_name(process)}] ")]
     if not lines:

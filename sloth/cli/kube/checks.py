@@ -28,7 +28,7 @@ def split_commas(values: Iterable[str] | None) -> list[str]:
 
 
 def parse_pairs(words: Iterable[str] | None, hint: str) -> dict[str, str]:
-    """Parse `KEY=VALUE` words; of a repeated key the last one counts. Raises UsageError."""
+    """Parse `KEY=VALUE` words. If a key is repeated, the last value wins. Raises UsageError."""
     pairs = {}
     for word in words or ():
         key, sign, value = word.partition("=")

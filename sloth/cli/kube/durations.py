@@ -25,7 +25,7 @@ def parse_seconds(given: str | float) -> float:
 
 
 def parse_whole_seconds(text: str) -> int:
-    """Read a duration for which kubectl takes an integer, where a negative one means the default. Raises ArgumentTypeError."""
+    """Parse a duration for which kubectl takes an integer. A negative integer means the default. Raises ArgumentTypeError."""
     if re.fullmatch(r"[-+]?[0-9]+", text):
         return int(text)
     if text.startswith("-"):

@@ -12,7 +12,7 @@ from sloth.runtime.programs.kubectl_helm import find_program
 
 
 def main(kubeconfig: str, name: str, *arguments: str) -> None:
-    """Install the program, and replace this process with it."""
+    """Install the program `name`, and replace this process with that program."""
     try:
         with Client.from_kubeconfig(kubeconfig) as client:
             program = find_program(name, client)

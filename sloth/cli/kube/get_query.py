@@ -25,10 +25,11 @@ if TYPE_CHECKING:
 
 
 class Question(msgspec.Struct, frozen=True):
-    """The objects to get, and the output format. `namespace` is empty for the context's namespace, or `*` for all namespaces.
+    """The objects to get, and the output format. `namespace` is empty for the context's namespace, or `*` for all.
 
-    `columns`: labels that have a column each; `sort`: a JSONPath; `size`: objects a page, 0 for all at once; `managers`: whole
-    objects with `managedFields`; `kinds`: the kind before each name, even if there is just one.
+    `columns` lists the labels that get their own column. `sort` is a JSONPath. `size` is the number of objects per page, or 0 for
+    all at once. `managers` keeps `managedFields` in whole objects. `kinds` prints the kind before each name, even if there is
+    only one kind.
     """
 
     what: Sequence[str]

@@ -1,4 +1,4 @@
-"""Entries of the kubeconfig, edited in place in the file that has them. Comments, order and quotes stay."""
+"""Edits a kubeconfig entry in place, in the file that defines the entry. Comments, order and quotes are preserved."""
 
 from __future__ import annotations
 

@@ -108,7 +108,7 @@ LONG_NAMES = {
 
 
 def move_subcommand_first(words: Sequence[str]) -> list[str]:
-    """Move the options that precede the subcommand to after it. `auth can-i` counts as one subcommand."""
+    """Move the subcommand before any options that precede the subcommand. `auth can-i` counts as one subcommand."""
     at = 0
     while at < len(words) and words[at].startswith("-") and words[at] not in ("-h", "--help", "--"):
         at += 2 if words[at] in _OPTIONS_WITH_VALUE else 1

@@ -60,9 +60,10 @@ class ManifestOptions(msgspec.Struct, OptionGroup, frozen=True):
 def read_manifests(
     target: KubeTarget, sources: Sources, *, check_namespace: bool = True, need_names: bool = True
 ) -> list[Manifest]:
-    """All objects of the sources, which are read once for all clusters. Raises UsageError, KubernetesError.
+    """Return all objects of the sources. Files are read once for all clusters. Raises UsageError or KubernetesError.
 
-    Charts are rendered for each cluster: they depend on its version, kinds and objects. They may use other namespaces.
+    Charts are rendered for each cluster, because a chart depends on the cluster's version, kinds and objects. Charts may use
+    other namespaces.
     """
     from sloth.kube.applying.manifests import parse_manifests
 
@@ -120,7 +121,7 @@ def require_objects(found: list[T], action: str) -> list[T]:
 
 
 def warn_of_subfolders(target: KubeTarget, sources: Sources, found: Sequence[Manifest]) -> None:
-    """Say which subfolders were read: kubectl leaves them out without --recursive."""
+    """Warn about the subdirectories that were read, because kubectl skips subdirectories without --recursive."""
     named = {Path(name) for each in sources.files for name in each.split(",")}
     files = {Path(each.where.rpartition(":")[0]) for each in found} - named
     folders = sorted({str(file.parent) for file in files if file.parent not in named and named & set(file.parents)})

@@ -1,7 +1,7 @@
 """Runs one subcommand in several clusters in parallel: `sloth kube VERB --clusters a,b`, or `--all-clusters`.
 
-What comes of each is shown under its name; tables become one with the column CLUSTER. A cluster where it fails is said on
-stderr and does not hide the others.
+Each cluster's output is shown under the cluster's name, and tables are merged into one table with the column CLUSTER. A failure
+in one cluster is reported on stderr, and does not hide the results of the other clusters.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Says when an applied NetworkPolicy has no effect, because the cluster has no addon that enforces it."""
+"""Warns when an applied NetworkPolicy has no effect, because no addon of the cluster enforces network policies."""
 
 from __future__ import annotations
 

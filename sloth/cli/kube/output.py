@@ -113,7 +113,7 @@ def is_verbatim_format(form: str) -> bool:
 
 
 def build_verbatim_outcome(kind: str, text: str) -> Outcome:
-    """An outcome that is printed as it is, without a line break at the end."""
+    """Build an outcome that prints `text` unchanged, without adding a final line break."""
 
     def write(options: Options) -> None:
         sys.stdout.write(text)

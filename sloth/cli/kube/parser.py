@@ -105,7 +105,7 @@ class Parser(argparse.ArgumentParser):
     def read(self, words: Sequence[str], say: Callable[[str], None]) -> dict[str, Any] | None:
         """Parse `words`. Return the given values by the keys of their parameters, or None if help was requested.
 
-        `say` is told what is ignored. Raises UsageError.
+        `say` is called with a message for each ignored option. Raises UsageError.
         """
         options, before, after = self._split(words)
         if any(name in HELP for name, _ in options):
@@ -177,7 +177,7 @@ class Parser(argparse.ArgumentParser):
             raise UsageError("usage/command-line", summary, hint=f"{self.prog} --help")
 
     def _check_unknown_option(self, name: str, text: str | None, say: Callable[[str], None]) -> None:
-        """Raise UsageError for an unknown option, unless it has no effect or asks for what sloth does anyway."""
+        """Raise UsageError for an unknown option, unless the option has no effect or requests sloth's normal behaviour."""
         long, on = LONG_NAMES.get(name, name), True if text is None else _BOOLEANS.get(text)
         if long in IGNORED_FLAGS or long in IGNORED_VALUE_OPTIONS:
             say(f"{name} has no effect here")

@@ -131,7 +131,10 @@ class Results:
 
 
 def with_errors(target: KubeTarget, done: Outcome, errors: Sequence[SlothError]) -> Outcome:
-    """An outcome that prints `done` and then fails with the errors. Raises them if there is nothing to print."""
+    """Return an outcome that prints `done` and then fails with the errors.
+
+    Raises the errors immediately if there is nothing to print.
+    """
     if not errors:
         return done
     title = f"{len(errors)} objects failed"

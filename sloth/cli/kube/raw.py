@@ -21,9 +21,10 @@ Raw = Annotated[str, Option("--raw", metavar="PATH", help="Send the request to t
 
 
 def send_raw(target: KubeTarget, method: str, path: str, files: Sequence[str] | None, *, other_options: object) -> Outcome:
-    """Send the request, with the one file as its body. Raises SlothError.
+    """Send the request, with the given file, if any, as the body. Raises SlothError.
 
-    `other_options` is true if the command line has more. That is refused: a --dry-run would not reach the server.
+    `other_options` is true if the command line has further options. Such options are refused, because a --dry-run would not reach
+    the server.
     """
     wanted = {"GET": (0,), "DELETE": (0, 1)}.get(method, (1,))
     if other_options or not path.startswith("/") or len(files or ()) not in wanted:

@@ -48,7 +48,7 @@ class Selected(msgspec.Struct, frozen=True):
 
     @property
     def stub(self) -> Object:
-        """An object with only what identifies it."""
+        """A minimal object with only the identifying fields: API version, kind, name and namespace."""
         meta = {"name": self.name, **({"namespace": self.namespace} if self.namespace else {})}
         return {"apiVersion": self.resource.api_version, "kind": self.resource.kind, "metadata": meta}
 
@@ -116,8 +116,8 @@ class Selection(Filenames, frozen=True):
     ) -> list[Selected]:
         """Return the kind, namespace and name of each selected object. Manifests of unknown kinds become errors in `results`.
 
-        `whole_kind`: a kind without names means all its objects. `only_one`: a precondition is about one object.
-        Raises UsageError, ApiError.
+        With `whole_kind`, a kind without names selects all objects of that kind. With `only_one`, several objects are refused,
+        because a precondition applies to a single object. Raises UsageError or ApiError.
         """
         self._check(what, hint)
         found: list[Selected] = []

@@ -31,7 +31,7 @@ def find(words: Sequence[str]) -> tuple[str, list[str]]:
 def load_subcommand_modules(word: str = "") -> None:
     """Import the modules that are named after `word`.
 
-    If they define no subcommand that begins with `word`, import all modules.
+    If these modules define no subcommand that begins with `word`, import all subcommand modules.
     """
     names = [name.removesuffix(".py") for name in os.listdir(verbs.__path__[0]) if name.endswith(".py")]
     own = word.replace("-", "_")

@@ -113,9 +113,10 @@ class Login(msgspec.Struct, OptionGroup, frozen=True):
 
 
 class KubeTarget(msgspec.Struct, frozen=True):
-    """The cluster that a command works on, and as whom. `label`: the name of the cluster, if there are several.
+    """The cluster that a command works on, and the user as whom the command acts.
 
-    `patience`: seconds after which a request fails without a retry; 0: the client's defaults.
+    `label` is the cluster's name if the command runs in several clusters. `patience` is the number of seconds after which a
+    request fails without a retry, or 0 for the client's defaults.
     """
 
     options: Options
@@ -205,7 +206,8 @@ class KubeTarget(msgspec.Struct, frozen=True):
     def client(self, *, warns: bool = True, **settings: Any) -> "Client":
         """Open an audited client with these settings. Raises SlothError.
 
-        It warns before each request of what that destroys. A verb that names all losses before it asks turns `warns` off.
+        Before each request, the client warns about any loss that the request causes. A subcommand that lists all losses itself
+        before asking for confirmation sets `warns` to False.
         """
         observers: list[Observer] = [self.once.metrics] if self.once.metrics else []
         if self.verbosity >= _REQUEST_LEVEL:
@@ -218,7 +220,7 @@ class KubeTarget(msgspec.Struct, frozen=True):
         return client
 
     def warn_of_loss(self, loss: "Loss") -> None:
-        """Print a loss on stderr, once. It is no warning of the server, so --warnings-as-errors does not count it."""
+        """Warn about a loss on stderr, once. --warnings-as-errors ignores this warning, because the server did not send it."""
         self.shared(f"loss {self.label} {loss.text}", lambda: self.say(f"Warning: {loss.text}"))
 
     def _warn(self, text: str) -> None:

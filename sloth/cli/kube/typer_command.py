@@ -44,7 +44,7 @@ class KubeCommand(TyperCommand):
 
 
 def register(app: typer.Typer, text: str) -> None:
-    """Add the command. `text` is its line in `sloth --help`."""
+    """Add the `kube` command to the app. `text` is the command's description in `sloth --help`."""
 
     @app.command("kube", cls=KubeCommand, add_help_option=False, help=text)
     def kube(ctx: typer.Context) -> None:

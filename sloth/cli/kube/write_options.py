@@ -76,7 +76,7 @@ class WriteOptions(Printing, frozen=True):
         return apply_merge_patch(item, change_cause_patch(target)) if self.record else item
 
     def record_change(self, target: KubeTarget, client: Client, item: Object) -> Object:
-        """Annotate an object that was changed by another request, if --record asks for it. Raises ApiError."""
+        """With --record, add the change-cause annotation to an object that another request has changed. Raises ApiError."""
         if not self.record or self.dry_run != "none":
             return self.annotate(target, item)
         return patch_object(client, item, change_cause_patch(target))
@@ -141,9 +141,9 @@ def edit_objects(
     local: bool = False,
     version: str = "",
 ) -> Outcome:
-    """Edit the selected objects in the cluster, or with `local` those of manifests. Raises SlothError.
+    """Edit the selected objects in the cluster or, with `local`, the objects in the manifests. Raises SlothError.
 
-    `version`: only if the one object has this resource version.
+    With `version`, only one object may be selected, and the edit applies only if that object has this resource version.
     """
     results = writing.results(target)
 

@@ -69,7 +69,7 @@ def plan_batches(spec: ClusterSpec, record: Record, request: Request, ready: Col
 def plan_scaling(record: Record, request: Request) -> Batch:
     """Plan the single batch of an autoscaling request, which adds and removes only the requested nodes.
 
-    Any other pending change is left to the command that started it.
+    Any other pending change is left to the command that started that change.
     """
     nodes = Plan(
         leases=tuple(lease for lease in record.leases if lease.name not in request.remove),

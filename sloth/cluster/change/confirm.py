@@ -39,7 +39,10 @@ def require_consent(context: RunContext, change: Change, review: Review, consent
 
 
 def _announce_credentials(context: RunContext, question: str, consent: Consent) -> str:
-    """Extend the prompt with the credentials that a running cluster will receive. Without a prompt, print them as a note."""
+    """Extend the prompt with the credentials that a running cluster will receive.
+
+    If there is no prompt, print the description of the credentials as a note.
+    """
     if not any(pool.autoscale for pool in context.loaded.spec.pools):
         return question
     from sloth.cluster.autoscaling_notes import describe_credential_handover

@@ -154,7 +154,7 @@ def _refuse_move_for_rename(context: RunContext, name: str) -> None:
 
 
 def with_move_notice(context: RunContext, batches: Sequence[Batch], outages: Outages) -> Outages:
-    """Add what a move means for the whole cluster to the predicted outages of its workloads."""
+    """Add the cluster-wide effects of moving the only control-plane node to the predicted outages of the workloads."""
     plan = next((batch.plan for batch in batches if batch.plan.moving_server), None)
     if plan is None:
         return outages

@@ -12,7 +12,10 @@ from sloth.runtime.context import RunContext
 
 
 def locate_new_nodes(context: RunContext, change: Change) -> dict[str, str]:
-    """Map each cloud node that has not joined yet to its location. Raises ConfigError if the cloud has no machine for it."""
+    """Map each cloud node that has not joined yet to its location.
+
+    Raises ConfigError if the cloud cannot supply a machine for such a node.
+    """
     # Treat all batches as one, so that each cloud is queried only once.
     record, final = change.turns[0].record, change.turns[-1].plan.leases
     names = {lease.name for lease in final}

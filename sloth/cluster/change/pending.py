@@ -77,7 +77,7 @@ def _with_replacement_order(goal: PendingChange, request: Request, replaced: Seq
 
 
 def _refuse_removing_successors(record: Record, names: Sequence[str]) -> None:
-    """Raise UsageError if one of these nodes is the successor of a leaving node, because both would then be removed."""
+    """Raise UsageError if a node in `names` is the successor of a leaving node, because both nodes would be removed."""
     spares = record.goal.spares if record.goal else {}
     pairs = [(new, old) for old, node in record.nodes.items() if node.leaving for new in node.successors]
     pairs += [*spares.items(), *((node, spare) for spare, node in spares.items())]

@@ -43,7 +43,7 @@ def save_pending_change(context: RunContext, request: Request) -> None:
 def record_applied_spec(context: RunContext, request: Request) -> None:
     """Save the spec in the state as the applied spec.
 
-    If `--target` left some nodes without the edits, the spec stays pending in the goal instead, as it does after a failed run.
+    If `--target` left some nodes without the spec's edits, the spec stays in the pending change instead, as after a failed run.
     """
     if request.targets and _has_unapplied_edits(context):
         pin_images(context.loaded, context.record)
@@ -83,9 +83,9 @@ def finish_pending_change(context: RunContext, request: Request) -> None:
 
 @dataclass(frozen=True)
 class RecordSpec:
-    """A phase that saves the spec in the pending change before the nodes receive it.
+    """A phase that saves the spec in the pending change before the spec is applied to the nodes.
 
-    It runs after the checks that can reject the spec.
+    The phase runs after the checks that can reject the spec.
     """
 
     command: str

@@ -1,4 +1,4 @@
-"""Checks the part of a visitor's route that lies outside the cluster: DNS, firewall and load balancer."""
+"""Checks the DNS records, firewall and load balancer through which visitors reach the cluster's websites."""
 
 from __future__ import annotations
 
@@ -65,7 +65,10 @@ def fetch_certificate(address: str, domain: str) -> ServedCertificate | None:
 
 
 def _check_domain(route: PublicRoute, site: Site, domain: str, own: set[str]) -> Visit | None:
-    """Request a domain, and return the visit if it reached the cluster. Any problems along the way are added to `route`."""
+    """Send a request to a domain, and return the result if the request reached the cluster.
+
+    Any problems that are found are added to `route`.
+    """
     found = sorted(resolve_hostname(choose_request_host(domain)), key=lambda address: address not in own)
     if domain == site.domains[0]:
         route.resolved = found

@@ -39,7 +39,7 @@ class Request:
 
     @property
     def finishes_pending_change(self) -> bool:
-        """Return whether this request also completes the pending work of other commands, including work they have not started."""
+        """Return whether this request also completes the pending changes of other commands, even changes not yet started."""
         return self.command == UP and not self.targets
 
     @property

@@ -1,4 +1,4 @@
-"""Reviews a change before it starts, by running all guards and listing the expected data loss and downtime."""
+"""Reviews a change of nodes before it starts: runs the safety checks and lists the expected data loss and downtime."""
 
 from __future__ import annotations
 
@@ -206,9 +206,10 @@ def list_node_steps(context: RunContext, change: Change) -> list[NodeStep]:
 
 
 def _has_work_before_addons(context: RunContext, change: Change) -> bool:
-    """Return whether the addons must be compared now, because the run would change the cluster before its own comparison.
+    """Return whether the spec's addons must be compared with the cluster before the run starts.
 
-    This applies to a running cluster with addons if the spec was edited, or if nodes are added or removed.
+    The early comparison is needed if the run would change the cluster before it compares the addons itself. That is the case for
+    a running cluster with addons if the spec was edited, or if nodes are added or removed.
     """
     cluster = context.cluster(as_recorded=True)
     is_edited = context.record.document != dict(context.loaded.raw)

@@ -24,7 +24,7 @@ from sloth.runtime.state_sync.spec_edits import refuse_outdated_spec
 
 
 def change_nodes(context: RunContext, request: Request, consent: Consent) -> Result:
-    """Inspect the cluster, plan and review the change, ask for confirmation, and run it.
+    """Inspect the cluster, plan and review the change, ask for confirmation, and run the change.
 
     Raises SlothError or ManyErrors. Repeating the request, or running `up`, resumes a failed change.
     """
@@ -60,8 +60,8 @@ def change_nodes(context: RunContext, request: Request, consent: Consent) -> Res
 def _change_managed_cluster(context: RunContext, request: Request, consent: Consent) -> Result:
     """Change a managed cluster's nodes through its cloud service.
 
-    The state tracks the added and removed pools in the managed cluster's layout, so the goal is saved only for an edit of the
-    spec.
+    The pending change is saved only if the request edits the spec, because the state already tracks added and removed pools in
+    the managed cluster's layout.
     """
     from sloth.cluster.managed_up import run_managed_up
 

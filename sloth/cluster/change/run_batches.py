@@ -33,7 +33,7 @@ _LATER_BATCHES_TITLE = "Later turns"  # shown in place of a phase title
 
 
 def run_batches(context: RunContext, change: Change, review: Review, consent: Consent) -> list[Cluster]:
-    """Run the batches one after another, and return the cluster as each batch left it. Raises SlothError or ManyErrors."""
+    """Run the batches one after another, and return the cluster after each batch. Raises SlothError or ManyErrors."""
     request = change.request
     dry_run_drains(context, change.going)
     if context.rehearsal is None:  # a dry run has already listed the copies in the prompt

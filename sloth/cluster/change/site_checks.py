@@ -1,4 +1,4 @@
-"""Finishes `up` by waiting for the load balancer and testing each site, both from inside the cluster and from this computer."""
+"""Finishes `up` by waiting for the load balancer and testing each website from the cluster and from this computer."""
 
 from __future__ import annotations
 
@@ -44,10 +44,10 @@ def check_sites_after_up(context: RunContext, result: Result, *, waits: bool) ->
 
 
 def _with_site_checks(context: RunContext, result: Result, *, retries: bool) -> Result:
-    """Add the sites and the load balancer to the result.
+    """Check the websites, and add the websites and the load balancer to the result.
 
-    Only a site that has not worked since its last change, or since a change of its ingress controller, fails the command.
-    Raises Interrupted.
+    A broken website fails the command only if the website has not worked since its last change, or since a change of its ingress
+    controller. Raises Interrupted.
     """
     cluster = replace(result.cluster, record=context.record)
     published = read_ingress_balancer(context, cluster)

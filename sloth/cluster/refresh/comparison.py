@@ -1,7 +1,7 @@
-"""Finds what exists in the running cluster but is missing from the state, without changing anything.
+"""Finds the nodes, keys and upgrades that the running cluster has but the state lacks, without changing anything.
 
 The information comes from witnesses, which are the control-plane nodes whose host keys are in the state. A worker is never a
-witness, because it could use that role to promote a machine.
+witness, because the worker could use that role to promote a machine.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Adopts(Protocol):
     """An interface for machine providers that keep their own record of resources, which a refresh must update too."""
 
     def list_unproven(self) -> Sequence[Machine]:
-        """List the machines that have the cluster's ID but that the survey omits because they may be clones."""
+        """List the machines that have the cluster's ID but are omitted from the usual listing because they may be clones."""
 
     def adopt(self, wanted: Sequence[MachineRequest], names: Collection[str]) -> None:
         """Import the resources of these nodes into the provider state, without changing anything at the provider."""
@@ -46,7 +46,7 @@ class Adopts(Protocol):
 
 @dataclass(frozen=True, kw_only=True)
 class Comparison:
-    """The running cluster as its known control-plane nodes (the witnesses) and its providers report it."""
+    """The condition of the running cluster, as reported by its known control-plane nodes and its providers."""
 
     cluster: Cluster
     view: View
@@ -86,7 +86,10 @@ class Comparison:
         return ""
 
     def has_created_machine(self, name: str) -> bool:
-        """Return whether a provider lists a machine for the node. Existing hosts do not count, as their list repeats the spec."""
+        """Return whether a provider lists a machine for the node.
+
+        Existing hosts do not count, because the list of those hosts is only copied from the spec.
+        """
         return any(not machine.existing for machine in self.machines.get(name, ()))
 
     def list_removed_nodes(self) -> list[str]:
@@ -145,7 +148,10 @@ class Comparison:
         return _sort_versions(self.view.fact(name).get(fact) for name in names for fact in ("kube.version", "kube.server"))
 
     def describe_gaps(self, *, ignored: Collection[str] = ()) -> list[str]:
-        """List what `up` would disconnect or revert if it used this state. `ignored` lists nodes that the user has given up."""
+        """List the nodes and changes that `up` would disconnect or revert if `up` used this state.
+
+        `ignored` lists nodes that the user has given up.
+        """
         lines = [f"{name}: {reason}" for name, reason in self.find_unknown_machines().items() if name not in ignored]
         lines += [f"{lease.name}: its mesh address is now {lease.mesh_address}" for lease in self.list_readdressed_leases()]
         if self.secret_keys:
@@ -216,7 +222,7 @@ def _list_machines(context: RunContext, cluster: Cluster) -> dict[str, list[Mach
 def _find_newer_secret_keys(context: RunContext, cluster: Cluster, witnesses: Sequence[str]) -> encryption.Encryption | None:
     """Return the Secret encryption keys if the API servers have keys that the state lacks.
 
-    Otherwise, `up` would overwrite those keys and make the Secrets permanently unreadable.
+    If the state did not learn those keys, `up` would overwrite the keys and make the Secrets permanently unreadable.
     """
     distribution = context.tools.distribution
     if not isinstance(distribution, KeepsSecretKeys):

@@ -1,4 +1,4 @@
-"""Accepts a machine that is newer than the state as a node of the cluster.
+"""Verifies a machine that was created after the state was saved, and adds the machine to the state as a node.
 
 The machine must present a host key that the user has supplied, or that a witness (a known control-plane node) has read through
 the mesh. sloth does not log in to any other machine.

@@ -57,9 +57,9 @@ def render_spec(document: Document, texts: Mapping[str, bytes]) -> dict[str, byt
 
 
 def _carry_over_host_edits(pool: Document, imported: Document, edited: Document) -> Document:
-    """Carry the user's edits of a host's address, port or host key over to the host that replaced it in the pool.
+    """Copy the user's edits of a host's address, port or host key to that host's successor in the pool.
 
-    Edited hosts that have left since the export are paired, in order, with the hosts that have joined since.
+    Edited hosts that have left since the export are paired, in order, with the hosts that have joined since the export.
     """
     old, own = (_find_hosts(document, pool["name"]) for document in (imported, edited))
     hosts = {host["name"]: host for host in pool["hosts"]}

@@ -1,4 +1,4 @@
-"""Fetches the newest state from the control plane, or from a backup if no node provides it."""
+"""Fetches the newest state from the control plane, or from a backup if no node provides the state."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class Takeover:
     def apply(self, options: Options, verb: str) -> None:
         """Save the state, then the files, and then the import marker. Raises SlothError.
 
-        This order ensures that whatever a killed run leaves behind still counts as outdated.
+        This order ensures that a partial update, left by a killed run, still counts as outdated.
         """
         name, history = self.record.cluster, self.record.history
         state = state_of(options, name)

@@ -31,7 +31,7 @@ class FolderUpdate:
         self.lines.append(f"  {'replace' if path.exists() else 'create'} {_display_path(path)}{remark}")
 
     def apply(self) -> None:
-        """Write and delete the files. An interrupted update is completed by planning it again. Raises StateError."""
+        """Write and delete the files. Raises StateError. To complete an interrupted update, plan the update again."""
         for path, data in self.writes.items():
             with explain_write_errors(path.parent):
                 path.parent.mkdir(parents=True, exist_ok=True)

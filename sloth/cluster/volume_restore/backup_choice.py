@@ -41,7 +41,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class BackupChoice:
-    """The chosen volume backup, with notes for the user about it and about newer backups that were skipped."""
+    """The chosen volume backup, with notes for the user about that backup and about newer backups that were skipped."""
 
     stored: StoredVolumeBackup
     notes: tuple[str, ...] = ()
@@ -100,7 +100,8 @@ class Copies:
     def until(self, backup: str) -> Copies:
         """Limit the choice to the given backup and older backups.
 
-        Newer data may not match the Kubernetes objects in the given backup, or may be what the user wants to undo.
+        Newer data may not match the Kubernetes objects in the given backup, or may contain the changes that the user wants to
+        undo.
         """
         chosen = next(row for row in self.rows if row.name == backup)
         return replace(self, rows=[chosen, *(row for row in self.rows if row.taken < chosen.taken)], named=backup)
@@ -189,7 +190,7 @@ class Copies:
         return replace(newest, notes=(*newest.notes, note))
 
     def _choose_base_and_wal(self, volume: Volume, unreadable: Sequence[tuple[str, str]], target: float) -> BackupChoice:
-        """Choose the newest base backup before the target, and the WAL from there on."""
+        """Choose the newest full backup before the recovery target, and the WAL that follows that backup."""
         choice = self._choose_newest_backup(volume, unreadable, target)
         replay = plan_replay(self.place, choice.stored, self.keys, target, dict(unreadable))
         return replace(choice, notes=(*choice.notes, *replay.notes), replay=replay)
@@ -227,7 +228,10 @@ class Copies:
         raise self._explain_missing_backup(volume, damage)
 
     def annotate(self, choice: BackupChoice, volume: Volume) -> dict[str, str]:
-        """Return the annotations that record on a PersistentVolume which backup it was restored from. Raises StateError."""
+        """Return the annotations that record on a PersistentVolume the backup from which the volume was restored.
+
+        Raises StateError.
+        """
         backup, source = choice.stored.manifest.name, choice.stored.copy.volume
         notes = {FILLED_FROM: backup} | ({CONTINUES: source} if source != volume.name else {})
         if self.named or (choice.replay and choice.replay.stops_early):
@@ -235,7 +239,7 @@ class Copies:
         return notes
 
     def _name_newest_backup(self, backup: str) -> str:
-        """Name the newest backup of the same cluster, ignoring those that a wrong clock dated in the future."""
+        """Return the name of the same cluster's newest backup, ignoring backups that a wrong clock dated in the future."""
         taken = {
             name: parse_backup_time(name) for name in list_backups_with_manifest(self.place.names(), parse_cluster_name(backup))
         }
@@ -274,7 +278,7 @@ class Copies:
     def _describe_alternatives(self, chosen: StoredVolumeBackup, volume: Volume) -> list[str]:
         """Return notes about other backups of the volume that the user may prefer to the chosen backup.
 
-        A backup is not suggested if the data loss that it would undo has already been repaired, or accepted by the user.
+        A backup is not suggested if the data loss that the backup would undo has already been repaired, or accepted by the user.
         """
         rows = [row for row in self.rows if row.name > volume.loss_accepted]
         lines = describe_larger_older_backup(chosen, rows, of_former=not volume.continues)
@@ -333,7 +337,7 @@ def read_volume_backups(context: RunContext, until: str = "") -> Copies:
 def read_volume_backups_at(location: BackupLocation, cluster: str, context: RunContext, chosen: str) -> Copies:
     """Read all backups of the given cluster from the given backup location.
 
-    Unless `chosen` names a backup, this fails if it is unclear which backup is the newest.
+    Fails if the newest backup cannot be determined, unless `chosen` names a backup.
     """
     record = context.record
     search = search_catalogue(location, cluster, record, named=chosen, follows=True)
@@ -346,7 +350,7 @@ def read_volume_backups_at(location: BackupLocation, cluster: str, context: RunC
 def read_one_backup(context: RunContext, backup: str, *, allowed: bool) -> Copies:
     """Read the volume backups that the named backup contains. Raises SlothError.
 
-    With `allowed`, the backup is accepted even if it may be forged, because a replaced key signed it.
+    A backup that was signed with a replaced key may be forged, and is accepted with `allowed`.
     """
     from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
 

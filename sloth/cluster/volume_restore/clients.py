@@ -51,7 +51,10 @@ def restart_database_clients(context: RunContext, results: Sequence[ClaimResult]
 
 
 def _restart_and_wait(claims: Sequence[str], restarted: list[tuple[str, str]], client: Client) -> list[SlothError]:
-    """Start all rollouts and add them to `restarted`, and then return the errors of those that do not finish."""
+    """Restart the databases' client Deployments, add the Deployments to `restarted`, and wait for the rollouts.
+
+    Returns the errors of the rollouts that do not finish.
+    """
     for claim in claims:
         namespace, _, database = claim.partition("/")
         restarted += [(namespace, name) for name in restart_clients(client, namespace, database)]

@@ -47,10 +47,10 @@ _ENDED_EARLY = re.compile(r"sloth: the WAL is damaged or incomplete; (?:restore 
 def finish_database_restores(
     context: RunContext, results: Sequence[ClaimResult], *, is_drill: bool = False, overwrites: bool = False
 ) -> list[SlothError]:
-    """Complete the restore of the databases among these results, and wait until they accept connections.
+    """Complete the restore of the databases among `results`, and wait until the databases accept connections.
 
-    A drill does not wait, and runs each database on one server. With `overwrites`, a restore into the empty PVC of a database
-    with replicas replaces those even if they work. Errors are returned instead of raised. Raises Interrupted.
+    A restore drill does not wait, and runs each database on one server. With `overwrites`, a restore into the empty PVC of a
+    replicated database replaces the replicas even if they work. Errors are returned instead of raised. Raises Interrupted.
     """
     phase = _FinishDatabases([result for result in results if result.is_database and result.is_restored], is_drill, overwrites)
     if not phase.databases:
@@ -127,14 +127,17 @@ def _find_replicas(result: ClaimResult, client: Client, say: Say) -> Replicas | 
 
 
 def _run_without_replicas(result: ClaimResult, client: Client, say: Say) -> bool:
-    """Run a replicated database on one server, because a drill has only one node. Return whether it had replicas."""
+    """Run a replicated database on one server, because a restore drill has only one node.
+
+    Returns whether the database had replicas.
+    """
     if replicas := _find_replicas(result, client, say):
         replicas.start_single_server()
     return bool(replicas)
 
 
 def _find_database_object(client: Client, kind: str, claim: str) -> Object | None:
-    """Return the object of this kind that the `postgres` template created for a database, or None if there is none.
+    """Return the object of this kind that the `postgres` template created for a database, or None if not found.
 
     The object has the same name as the database's PVC.
     """
@@ -157,7 +160,10 @@ def _update_scripts(result: ClaimResult, client: Client, say: Say) -> bool:
 def _await_database(
     result: ClaimResult, client: Client, say: Say, is_started: Callable[[], bool] | None = None
 ) -> KubernetesError | None:
-    """Wait until the database accepts connections, for as long as it makes progress. Return an error if it crashes or stalls."""
+    """Wait until the database accepts connections, for as long as the database makes progress.
+
+    Returns an error if the database crashes or stalls.
+    """
     claim = result.claim
     namespace, _, name = claim.partition("/")
     server = _find_database_object(client, "statefulsets", claim)
@@ -196,7 +202,10 @@ def _await_database(
 
 
 def _explain_failure(result: ClaimResult, log: str) -> KubernetesError:
-    """Build the error for a database that does not start. If its WAL ends early, the hint restores as much as possible."""
+    """Build the error for a database that does not start.
+
+    If the database's WAL ends early, the hint is a command that restores as much data as possible.
+    """
     summary = f"database {result.claim} has its data back, but does not accept connections"
     hint = _format_logs_command(result.claim)
     if ended := _ENDED_EARLY.search(log):

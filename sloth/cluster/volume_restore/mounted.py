@@ -60,7 +60,10 @@ class MountedClaimRestorer:
         return Mounter(self.cluster, self.context.tools.distribution)
 
     def needs_mount(self, wanted: RestoreRequest, view: VolumeView | None) -> bool:
-        """Return whether the PVC must be restored through a mount. For a PVC without a volume, its backups decide."""
+        """Return whether the PVC must be restored through a pod's mount.
+
+        For a PVC without a volume, the result depends on whether the PVC was backed up through a mount.
+        """
         item = None if wanted.source else self.objects.volume_of(wanted.claim)
         if item:
             return not has_node_path(item["spec"])

@@ -56,7 +56,7 @@ class Mounter:
     def open(
         self, token: str, claim: str, *, nodes: Sequence[str] = (), seconds: int = _MOUNT_SECONDS
     ) -> Generator[PhaseRequest, Any, tuple[str, str]]:
-        """Mount the PVC in a pod, and return the pod's node and UID. If `nodes` is given, a new pod runs on one of them."""
+        """Mount the PVC in a pod, and return the pod's node and UID. If `nodes` is given, a new pod runs on a listed node."""
         settings = ["env", f"MOUNT_NODES={' '.join(nodes)}", f"MOUNT_SECONDS={seconds}"]
         said = yield from self._try_command(f"mount PVC {claim}", join([*settings, *self._mount_command("open", token, claim)]))
         if said[-1] == _FAILED:
@@ -82,7 +82,10 @@ class Mounter:
         return ["sh", "-c", render_mount_script(get_kubectl_command(self.distribution)), "mount", *words]
 
     def _try_command(self, title: str, command: str, node: str = "") -> Generator[PhaseRequest, Any, list[str]]:
-        """Run a command that may fail, and return its output lines. A failure ends them with its reason and `_FAILED`."""
+        """Run a command that may fail, and return its output lines.
+
+        After a failure, the last two lines are the reason and `_FAILED`.
+        """
         said = yield from self._run(title, f"{command} 2>&1 || echo {_FAILED}", node)
         return ["", *said.splitlines()]
 

@@ -1,7 +1,7 @@
 """Creates a PersistentVolume and a PVC for a directory on a node.
 
-The PVC is created last, so that no pod sees the directory before it has its data. The volume's name is derived from the request,
-so repeating the command finishes an interrupted run.
+The PVC is created last, so that no pod sees the directory before the data is restored. The volume's name is derived from the
+request, so repeating the command finishes an interrupted run.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Defines the phase that chooses how to restore each PVC, and then restores it.
+"""Defines the phase that chooses how to restore each PVC, and then restores the PVC.
 
-A new directory always receives its data before any PersistentVolume points to it.
+A new directory always receives its data before any PersistentVolume points to the directory.
 """
 
 from __future__ import annotations
@@ -192,7 +192,7 @@ class _Restorer:
     def _run_with_backup(
         self, volume: Volume, work: Callable[[BackupChoice, OpenedVolumeBackup | None], Work[ClaimResult]], *, has_data: bool
     ) -> Work[ClaimResult]:
-        """Choose a backup of the volume, and call `work` to restore it.
+        """Choose a backup of the volume, and call `work` to restore that backup.
 
         With `plan_only`, `work` receives None instead of the archive, and must return before its first change.
         """
@@ -360,7 +360,7 @@ class _Restorer:
         return next((view for view in named if view.waiting or view.volume.name == own), None)
 
     def _find_interrupted_move(self, wanted: RestoreRequest) -> ClaimResult | None:
-        """Return the PVC's result if an interrupted run had already begun to move it to another node, or else None."""
+        """Return the PVC's result if an interrupted run had already begun to move the PVC to another node, or else None."""
         for note in self.begun:
             successor = json.loads(note.successor)
             volume = parse_persistent_volume(successor)
@@ -391,9 +391,9 @@ class _Restorer:
 
 
 def _is_labelled_database(wanted: RestoreRequest, objects: Objects) -> bool:
-    """Return whether the PVC's labels mark it as a database.
+    """Return whether the PVC's labels mark the PVC as a database.
 
-    The backups cannot always show this, because a cluster without a backup schedule has no WAL archive.
+    The backups do not always identify a database, because a cluster without a backup schedule has no WAL archive.
     """
     claim = objects.claims.get(wanted.source or wanted.claim) or wanted.manifest
     return claim is not None and DATABASE_LABEL in (claim["metadata"].get("labels") or {}).items()

@@ -128,7 +128,10 @@ def find_lost_replicas(context: RunContext, *, with_stale: bool = False) -> list
 
 
 def rebuild_replicas(context: RunContext, damages: Sequence[LostReplicas], begun: Collection[str] = ()) -> None:
-    """Rebuild the lost replicas, including any promotion, and wait for their groups and those in `begun`. Raises SlothError."""
+    """Rebuild the lost replicas, promoting a replica where needed. Raises SlothError.
+
+    Waits for the replica groups that were rebuilt, and for the groups in `begun`.
+    """
     context.run([*connect_phases(context.tools), _RebuildReplicas(damages, begun)], context.cluster(as_recorded=True))
 
 

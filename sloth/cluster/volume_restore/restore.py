@@ -26,10 +26,10 @@ def restore_claims(
     overwrite: bool = False,
     any_node: bool = False,
 ) -> list[ClaimResult]:
-    """Restore the PVCs, and return a result for each. A PVC that fails does not stop the others.
+    """Restore the PVCs, and return a result for each PVC. A PVC that fails does not stop the other restores.
 
     `workloads` are objects that do not exist in the cluster yet, but whose pods will use the PVCs. `overwrite` sets
-    `Wanted.overwrite` for all PVCs. `any_node` allows placing data on a node where the PVC's pods cannot run.
+    `RestoreRequest.overwrite` for all PVCs. `any_node` allows placing data on a node where the PVC's pods cannot run.
 
     Raises SlothError if the API does not respond.
     """

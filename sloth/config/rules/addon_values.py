@@ -1,4 +1,4 @@
-"""Rules for values of the catalogue's addons that their schemas cannot express."""
+"""Validates the values of catalogue addons in ways that the addons' schemas cannot express."""
 
 from __future__ import annotations
 

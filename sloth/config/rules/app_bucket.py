@@ -1,4 +1,4 @@
-"""Validates the value `bucket` of an application."""
+"""Validates an application's `bucket` setting."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rules for the entries of `spec.addons` that use a template."""
+"""Validates applications, which are the entries of `spec.addons` that use a template."""
 
 from __future__ import annotations
 
@@ -137,7 +137,10 @@ def _check_replicas(context: RuleContext, index: int, entry: AddonSpec) -> Itera
 
 
 def check_object_names(context: RuleContext) -> Iterator[Finding]:
-    """Find two entries that would write the same object. Each object's name starts with the name of its entry."""
+    """Report pairs of `spec.addons` entries that would create the same Kubernetes object.
+
+    Each object's name starts with the name of its entry.
+    """
     entries = {index: entry for index, entry in enumerate(context.spec.addons) if entry.use and entry.enabled}
     for (at, first), (index, second) in permutations(entries.items(), 2):
         is_near = first.namespace == second.namespace and second.name.startswith(f"{first.name}-")

@@ -1,4 +1,4 @@
-"""Rules for clouds: access, private machines, spot machines, DNS names, etcd timeouts."""
+"""Validates cloud settings: network access, private machines, spot machines, DNS names and etcd timeouts."""
 
 from __future__ import annotations
 
@@ -176,7 +176,7 @@ def refuse_closed_api_balancer(context: RuleContext) -> Iterator[Finding]:
 
 
 def check_api_dns_name(context: RuleContext) -> Iterator[Finding]:
-    """The API's name needs a supported DNS service, a name in its zone, and a public address."""
+    """Check that the API's DNS name has a supported DNS service, lies in the DNS zone, and has a public address."""
     spec, base = context.spec, ("spec", "network", "dns")
     dns, host = spec.network.dns, spec.kubernetes.hostname
     if not dns.provider:

@@ -51,7 +51,7 @@ def check_provider_class(context: RuleContext) -> Iterator[Finding]:
 
 
 def check_option_names(context: RuleContext) -> Iterator[Finding]:
-    """Providers with a short name take only their listed options; clouds take none."""
+    """Check that a provider with a short name has only its supported options, and that a cloud has no DNS options."""
     dns = context.spec.network.dns
     if dns.options and not is_octodns(dns.provider):
         summary, hint = f"`options` has no effect for {dns.provider}", "delete it: a cloud's credentials are in spec.providers"

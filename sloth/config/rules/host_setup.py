@@ -1,4 +1,4 @@
-"""Rules for `spec.host` and `pools[].host`: nothing in them may break what sloth sets up."""
+"""Checks that the settings in `spec.host` and `pools[].host` do not break sloth's own setup of the nodes."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ _QUOTED = re.compile(r"""<<-? *['"]?(\w+)['"]?.*?\n\s*\1$|'[^']*'|"[^"]*"|(?<!\S
 
 
 def check_host_setups(context: RuleContext) -> Iterator[Finding]:
-    """Check the cluster's set-up and that of each pool."""
+    """Check the host setup of the cluster and of each pool."""
     spec = context.spec
     setups: dict[Path, HostSetup] = {("spec", "host"): spec.host}
     setups |= {context.pool_path(index, "host"): pool.host for index, pool in enumerate(spec.pools)}

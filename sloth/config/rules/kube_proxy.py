@@ -1,4 +1,4 @@
-"""Rules for `spec.network.kubeProxy`, and for the DNS cache, which works beside it."""
+"""Validates `spec.network.kubeProxy` and the DNS cache, which works alongside kube-proxy."""
 
 from __future__ import annotations
 

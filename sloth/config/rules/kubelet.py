@@ -1,4 +1,4 @@
-"""Rules for kubelet settings: invalid, ignored, or managed by sloth."""
+"""Reports kubelet settings that are invalid, would be ignored, or are managed by sloth."""
 
 from __future__ import annotations
 

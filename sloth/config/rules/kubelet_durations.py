@@ -1,6 +1,7 @@
-"""Rules for kubelet durations, for which the schema accepts any text. The kubelet exits on each of these mistakes.
+"""Validates the durations in kubelet settings, for which the schema accepts any text.
 
-Source: k8s.io/kubernetes, pkg/kubelet/eviction/helpers.go (ParseThresholdConfig), and Go's time.ParseDuration.
+The kubelet exits on each mistake that is reported here. Source: k8s.io/kubernetes, pkg/kubelet/eviction/helpers.go
+(ParseThresholdConfig), and Go's time.ParseDuration.
 """
 
 from __future__ import annotations

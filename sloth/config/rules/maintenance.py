@@ -42,7 +42,7 @@ def check_window(context: RuleContext) -> Iterator[Finding]:
 
 
 def check_prune(context: RuleContext) -> Iterator[Finding]:
-    """Pruning needs a location, and a rule for what to keep."""
+    """Check that `prune` has a backup location and a retention rule (`spec.backup.keep`)."""
     maintenance, backup = context.spec.maintenance, context.spec.backup
     if maintenance and maintenance.prune and (not backup.to or backup.keep == KeepSpec()):
         yield context.find(

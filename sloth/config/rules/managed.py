@@ -1,4 +1,7 @@
-"""Rules for managed clusters. A field that is not listed here is refused unless it has its default."""
+"""Validates the spec of a managed cluster.
+
+A field that this module does not list is refused unless the field has its default value.
+"""
 
 from __future__ import annotations
 

@@ -79,7 +79,7 @@ def check_private_addresses(context: RuleContext) -> Iterator[Finding]:
 
 
 def _find_address_fault(text: str, spec: ClusterSpec) -> tuple[str, str] | None:
-    """Return what is wrong with a private address, and what to do."""
+    """Return the problem with a private address and a hint to fix the problem, or None if the address is valid."""
     example = "write the host's address on the private network, like 192.168.77.11"
     try:
         address = ip_address(text)

@@ -1,4 +1,4 @@
-"""Rules for networks: valid, not overlapping, and large enough."""
+"""Checks that the spec's network ranges are valid, do not overlap, and are large enough."""
 
 from __future__ import annotations
 

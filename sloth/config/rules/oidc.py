@@ -1,4 +1,4 @@
-"""Rules of `spec.access.oidc`. An API server does not start with a configuration that breaks them."""
+"""Validates `spec.access.oidc`, because an API server does not start with an invalid OIDC configuration."""
 
 from __future__ import annotations
 

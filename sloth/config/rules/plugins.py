@@ -33,7 +33,7 @@ def _convert_to_findings(context: RuleContext, problems: Sequence[SlothError], o
 
 
 def _replace_pool_name_with_index(context: RuleContext, path: Path) -> Path:
-    """The path with a pool's index instead of its name."""
+    """Return the path with the pool's name replaced by the pool's index."""
     if path[:2] == ("spec", "pools") and len(path) > 2:
         names = [pool.name for pool in context.spec.pools]
         if path[2] in names:

@@ -1,4 +1,4 @@
-"""Rules for `spec.mesh.trusted`: it is refused wherever it would have no effect."""
+"""Refuses `spec.mesh.trusted` wherever the setting would have no effect."""
 
 from __future__ import annotations
 

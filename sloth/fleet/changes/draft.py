@@ -103,9 +103,7 @@ Outcome = tuple[Object | None, Object]  # an object before (None if it was creat
 class Draft:
     """The steps of a change, and the function that applies them. `force_reason` explains why the caller must force the change.
 
-    `carry_out` appends each changed object to its list argument, even if it fails halfway.
-
-    `carry_out` adds to its list what it has changed, also if it fails half-way.
+    `carry_out` appends each changed object to its list argument, even if `carry_out` fails halfway.
     """
 
     steps: Sequence[Step]

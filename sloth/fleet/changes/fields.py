@@ -1,4 +1,4 @@
-"""The fields that a change touches, and who set them."""
+"""Lists the fields that a change touches, and who set each field."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""One user's last changes in one cluster, kept for undo.
+"""Stores one user's last changes in one cluster, so that the changes can be undone.
 
-A file has two lines: what is listed, then the objects before and after. The values of Secrets are encrypted.
+Each file has two lines: the summary for listings, and the objects before and after the change. The values of Secrets are
+encrypted.
 """
 
 from __future__ import annotations

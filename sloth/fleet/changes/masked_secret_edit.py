@@ -12,8 +12,8 @@ from sloth.kube.wire import Object
 def resolve_masked_values(original: Object, edited: Object, live: Object) -> tuple[Object, Object]:
     """Return the original and the edited Secret for the three-way merge, with all values moved under `data`.
 
-    A value that the user left alone is equal in both, so the merge keeps the live one. A mask under a new key stays a mask,
-    and the client refuses it.
+    A value that the user did not edit is equal in both Secrets, so the merge keeps the live value. A mask under a new key stays a
+    mask, and the client refuses the mask.
     """
     base, wanted = deepcopy(original), deepcopy(edited)
     shown, data, typed = base.get("data") or {}, wanted.get("data") or {}, wanted.get("stringData") or {}

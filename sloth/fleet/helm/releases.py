@@ -76,7 +76,7 @@ class HelmRevision:
 
 @dataclass(frozen=True, repr=False)
 class StoredRevision:
-    """A revision with its content. `version` changes with its Secret."""
+    """A Helm revision with its content. `version` changes whenever the revision's Secret changes."""
 
     summary: HelmRevision
     document: Document

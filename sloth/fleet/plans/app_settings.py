@@ -1,4 +1,7 @@
-"""Changes of an application's variables and resources, which the operation `app-configure` writes into its entry."""
+"""Describes changes to an application's variables and resources.
+
+The operation `app-configure` writes these changes into the application's entry in the spec.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Recognizes the workloads of an entry that uses `app`."""
+"""Recognizes the workloads that belong to an application, which is a spec entry that uses the addon `app`."""
 
 from __future__ import annotations
 

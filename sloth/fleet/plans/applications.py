@@ -27,7 +27,7 @@ _TERMINAL_ONLY_CODES = ("assistant/no-record", "web/forbidden", "web/spec-unknow
 async def widen_fix_to_application(scope: Scope, fix: Mend) -> Mend:
     """Convert a fix of one workload into the matching operation on its application. Other fixes are returned unchanged.
 
-    Raises SlothError; without the spec or the right, its hint is the operation's command.
+    Raises SlothError. If the spec or the permission is missing, the error's hint is the operation's command.
     """
     item = await _read_workload(scope, fix.changes[0]) if len(fix.changes) == 1 else None
     found = identify_app_workload(item) if item else None
@@ -40,7 +40,7 @@ async def widen_fix_to_application(scope: Scope, fix: Mend) -> Mend:
 async def build_application_fix(scope: Scope, operation: RunOperation, namespace: str) -> Mend | None:
     """Wrap the operation in a fix. Returns None if the workloads in `namespace` are a copy or left over from a spec entry.
 
-    Raises SlothError; without the spec or the right, its hint is the operation's command.
+    Raises SlothError. If the spec or the permission is missing, the error's hint is the operation's command.
     """
     request = read_request(operation)
     try:

@@ -100,7 +100,10 @@ async def _dry_run_request(scope: Scope, request: Request, scratch: Path) -> Par
 
 
 async def find_resume_command(scope: Scope, command: Command) -> Command | None:
-    """Return the command that resumes an interrupted one; None if it changed nothing, or if the spec is not the approved one."""
+    """Return the command that resumes an interrupted command.
+
+    Returns None if the interrupted command changed nothing, or if the spec differs from the approved spec.
+    """
     source = await _open_spec_source(scope, "needed" if command.spec_after else "optional")
     if command.spec_after and (source.basis == command.basis or _digest_spec(source.loaded) != command.spec_after):
         return None

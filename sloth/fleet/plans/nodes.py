@@ -1,4 +1,7 @@
-"""Describes how a cordon, drain or reboot affects pods. In clusters that sloth did not create, cordons and drains by the API."""
+"""Describes how a cordon, drain or reboot affects pods.
+
+In clusters that sloth did not create, this module also cordons and drains nodes through the Kubernetes API.
+"""
 
 from __future__ import annotations
 

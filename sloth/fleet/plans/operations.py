@@ -177,7 +177,7 @@ OPERATIONS = {operation.verb: operation for operation in _TABLE}
 
 
 class Values(msgspec.Struct, frozen=True):
-    """The values of a request as attributes. Those that were not given are empty."""
+    """The values of a request as attributes. Values that the request omits are empty."""
 
     nodes: Sequence[str] = ()
     replace: Sequence[str] = ()

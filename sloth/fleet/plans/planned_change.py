@@ -28,9 +28,10 @@ class Command(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, kw_only=True)
 class Part:
-    """The planned outcome of one change. `marks` are fingerprints that differ if the outcome does; they may depend on Secrets.
+    """The planned outcome of one change.
 
-    `carry_out` comes before the `command`, and adds the objects that it has changed to its list, also if it fails.
+    `marks` are fingerprints that change whenever the outcome changes; they may depend on Secrets. `carry_out` runs before
+    `command`, and appends each changed object to its list argument, even if `carry_out` fails.
     """
 
     lines: Sequence[str]

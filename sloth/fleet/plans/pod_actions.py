@@ -1,4 +1,4 @@
-"""Drafts of the actions that start or abandon containers: debugging, running a CronJob, and forced deletion."""
+"""Dry-runs the actions that start or abandon containers: debugging, running a CronJob, and forced deletion."""
 
 from __future__ import annotations
 

@@ -48,7 +48,7 @@ class Previews:
         self._store = PlanStore.of(scope, "previews")
 
     async def add(self, source: Source, draft: Draft) -> str:
-        """Store a source with the outcome that was shown for it, and return the plan's digest."""
+        """Store a previewed change with the outcome that the user saw, and return the plan's digest."""
         lines = tuple(f"{step.label}: {step.action}" for step in draft.steps)
         stored = StoredPlan(
             plan=Plan(digest="", cluster=self._scope.cluster.name, title=source.verb, lines=lines),

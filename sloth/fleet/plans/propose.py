@@ -41,7 +41,7 @@ _LONGEST_TITLE = 200
 async def propose(scope: Scope, fix: Mend, *, via: str = "assistant", by_model: bool = False) -> Plan:
     """Plan a fix, and store the plan for the user. Raises SlothError (`assistant/no-change` if nothing changes), ManyErrors.
 
-    `by_model`: a model wrote the values, so the plan is all that the user knows of them.
+    `by_model` means that a language model wrote the values, so the user knows the values only from the plan.
     """
     plan, _ = await make_plan(scope, fix, via=via, by_model=by_model)
     return plan
@@ -50,7 +50,7 @@ async def propose(scope: Scope, fix: Mend, *, via: str = "assistant", by_model: 
 async def make_plan(
     scope: Scope, fix: Mend, *, via: str, by_model: bool = False, queue: Queue = "proposals"
 ) -> tuple[Plan, list[Part]]:
-    """Do what `propose` does, in any queue, and return the plan's parts too."""
+    """Plan a fix like `propose`, store the plan in the given queue, and return the plan with its parts."""
     if len(fix.changes) > MOST_CHANGES or len(encode_changes(fix.changes)) > LARGEST:
         raise refuse_change(f"a plan holds at most {MOST_CHANGES} changes and {LARGEST >> 20} MiB")
     if queue != "buttons" and any(map(needs_typed_name, fix.changes)):
@@ -97,7 +97,7 @@ async def make_plan(
 
 
 def needs_typed_name(change: Change) -> bool:
-    """Return whether the server itself demands the plan's `confirm` at the approval. Raises UsageError."""
+    """Return whether the server requires the user to type the plan's `confirm` name to approve it. Raises UsageError."""
     return isinstance(change, RunOperation) and read_request(change).operation.needs_typed_name
 
 

@@ -48,7 +48,10 @@ def read_files_for_editor(loaded: Loaded) -> list[FileText]:
 
 
 def list_editable_files(loaded: Loaded, *, by_owner: bool) -> list[str]:
-    """Return the files that this user may edit. The base of an overlay may be that of other clusters, too."""
+    """Return the spec files that this user may edit.
+
+    Only the owner may edit the base files of an overlay, because other clusters may share those files.
+    """
     return list(loaded.files if by_owner else loaded.files[-1:])
 
 

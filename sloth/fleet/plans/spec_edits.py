@@ -1,4 +1,4 @@
-"""The edits that operations make to the spec."""
+"""Computes the edits that operations make to the spec."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def plan_spec_edit(source: Source, request: Request) -> Change:
 
 
 def find_app_namespace(source: Source, name: str) -> str:
-    """Return the namespace of the spec's application with this name; nothing if there is none."""
+    """Return the namespace of the spec's application with this name, or "" if the application is not found."""
     return next((app.namespace for app in list_applications(source.spec.spec) if app.name == name), "")
 
 

@@ -1,7 +1,7 @@
-"""The one rule for who may change which field of a spec: in the editor, in a new cluster, and in a plan of the assistant.
+"""Decides who may change which field of a spec: in the editor, in a new cluster, and in a plan of the assistant.
 
-A rehearsal uses the edited spec before anybody has approved it, with this machine's files, variables and credentials.
-The owner has those anyway. Everybody else may change only the open fields; a field that no table names is closed.
+A dry run uses the edited spec before anybody has approved the edit, with this machine's files, variables and credentials. The
+owner has access to those anyway. Other users may change only the fields that this module's tables allow.
 """
 
 from __future__ import annotations
@@ -83,7 +83,10 @@ def explain_owner_only_field(path: Path) -> str:
 
 
 def check_edit_permissions(before: object, after: object, *, by_owner: bool) -> None:
-    """Refuse what this user may not change. `after` need not be valid, and nothing in it is resolved. Raises UsageError."""
+    """Refuse spec changes that this user may not make. Raises UsageError.
+
+    `after` need not be a valid spec, and nothing in `after` is resolved.
+    """
     old, new = list_fields(before), list_fields(after)
     if NAME in new and old.get(NAME) != new[NAME]:  # without a name the spec is invalid, and loading it names the line
         summary = "metadata.name cannot change: that would be the spec of another cluster"
@@ -179,7 +182,7 @@ def _is_member_editable(path: Path, value: object) -> bool:
 
 
 def _explain_refusal(path: Path, old: Fields, new: Fields) -> str:
-    """Return why only the owner may make this change; nothing if it is open."""
+    """Return why only the owner may make this change, or "" if other users may make the change too."""
     if not all(_is_member_editable(path, fields[path]) for fields in (old, new) if path in fields):
         return explain_owner_only_field(path) or "it is not a field that others may change"
     return _explain_refused_value(path, old, new) if path in new else ""

@@ -34,7 +34,10 @@ class HiddenText:
     elsewhere: Collection[str] = field(repr=False)
 
     def restore(self, typed: str) -> str:
-        """Return an edited text with its secrets. Each must keep its field and value, and stay hidden. Raises ConfigError."""
+        """Replace the placeholders in an edited text with their secrets. Raises ConfigError.
+
+        Each secret must keep its field and value, and must still be recognized as a secret.
+        """
         typed_values = _read_values(typed, self.file)  # first, so that its errors quote no secret
         for mask, uses in Counter(NUMBERED_MASK.findall(typed)).items():
             if uses > 1 or mask not in self.parts:

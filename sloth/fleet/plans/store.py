@@ -1,6 +1,6 @@
-"""The store of all waiting plans, a private file each, and the rules by which a plan expires or is stale.
+"""Stores each waiting plan in a private file, and decides when a plan has expired or is stale.
 
-No two plans of a queue get the same short digest, so a late approval cannot hit another.
+No two plans of a queue get the same short digest, so a late approval cannot apply a different plan.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class Origin(msgspec.Struct, frozen=True):
 
 
 class StoredPlan(msgspec.Struct, frozen=True, kw_only=True):
-    """A plan with what its approval needs. `changes` is JSON, encrypted if it is `sealed`."""
+    """A plan with the data needed to approve it. `changes` is JSON, which is encrypted if `sealed` is true."""
 
     plan: Plan
     origin: Origin

@@ -158,7 +158,7 @@ def _evaluate_response(visit: Visit, response: HTTPResponse) -> Visit:
 
 
 def _read_body(response: HTTPResponse) -> bytes | None:
-    """Read an ordinary page to its end; None if it breaks off."""
+    """Read the body of an ordinary page to its end. Return None if the body is truncated."""
     try:
         body = response.read(_MOST_BYTES)
     except TimeoutError:

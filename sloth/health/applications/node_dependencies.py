@@ -1,4 +1,4 @@
-"""Finds the nodes whose failure takes an application down, and says so in one line with the edits that would prevent that."""
+"""Finds the nodes whose failure takes an application down, and lists them in one line with edits that prevent the outage."""
 
 from __future__ import annotations
 

@@ -260,7 +260,7 @@ class ApplicationObserver:
         )
 
     def _find_last_rollout(self, deployment: Map) -> float:
-        """Return when the running version replaced another, in Unix seconds; 0 if it is the first."""
+        """Return when the running version replaced an earlier version, in Unix seconds, or 0 for the first version."""
         if _get_revision(deployment) in ("", "1"):
             return 0
         # The age of the ReplicaSet would miss a rollback, which reuses an old one.

@@ -46,7 +46,10 @@ def identify_workload(workload: Map) -> Part:
 
 
 def _list_backing_off(pod: Map) -> list[Map]:
-    """Return the statuses of containers that wait for a restart. The count of ready pods is older, and may not show them."""
+    """Return the statuses of containers that wait for a restart.
+
+    The workload's count of ready pods lags behind, and may not reflect these containers.
+    """
     statuses = list_container_statuses(pod)
     return [status for status in statuses if part(part(status, "state"), "waiting").get("reason") == "CrashLoopBackOff"]
 

@@ -71,7 +71,7 @@ class Request:
 
     @property
     def route(self) -> tuple[str, ...]:
-        """Return the method and the path's segments, without those that look like ids."""
+        """Return the method and the path's segments, with `*` in place of each segment that looks like an ID."""
         return self.method, *("*" if re.search(r"\d", segment) else segment for segment in self.path.split("/"))
 
 

@@ -68,7 +68,7 @@ class ErrorGroup:
 
 
 def is_error(line: str) -> bool:
-    """Whether a line reports a failure. The level that the program gave it counts more than its words."""
+    """Whether a line reports a failure. The line's log level takes precedence over its wording."""
     line = line[:_LONGEST]
     if is_stack_frame(line):
         return False
@@ -119,7 +119,10 @@ def is_stack_frame(line: str) -> bool:
 
 
 def find_exceptions(log: Sequence[str]) -> set[str]:
-    """Find the lines that name the exception of a stack trace, in whatever words. Python writes it last, and others first."""
+    """Find the lines that name the exception of a stack trace, whatever their wording.
+
+    Python writes the exception after the trace, and other languages write the exception before the trace.
+    """
     found = set()
     head = ""
     for line in log:

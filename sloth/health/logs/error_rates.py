@@ -160,7 +160,7 @@ class LogAnalysis:
         return max(current, key=len, default=[])
 
     def _find_refused_requests(self) -> Failure | None:
-        """Find a server that refuses everybody. Users repeat their paths, and scanners try many."""
+        """Detect a server that refuses all users. Users repeat the same paths, whereas scanners try many different paths."""
         served = [request for request in self._answers if request.is_served]
         last = served[-1].position if served else -1
         row = [request for request in self._of_users[-_WINDOW:] if request.position > last and request.is_refused]
@@ -205,7 +205,7 @@ class LogAnalysis:
         return len({round(age) for age in ages}) >= _OFTEN and ages[0] - ages[-1] >= _MINUTE / 3 and is_due_again
 
     def _find_failed_run(self) -> Failure | None:
-        """Find a script that has hidden the exit code of its last step."""
+        """Detect a script that reported success although its last step failed."""
         for at in self._own_errors[-1:]:
             line = self.log[at].text
             later = [other for other in self._ordinary_lines if other > at]

@@ -148,7 +148,7 @@ async def _clear(client: AsyncCore, changes: Sequence[Change], seconds: float) -
 
 
 async def _mark_pods(client: AsyncCore, entry: Entry, live: Object) -> None:
-    """Label a StatefulSet's pods, so that the next run finds them if this one is killed. Raises ApiError."""
+    """Label a StatefulSet's pods, so that the next run finds the pods if the current run is killed. Raises ApiError."""
     for pod in await client.list("pods", entry.namespace, labels=live["spec"]["selector"]):
         name = pod["metadata"]["name"]
         if find_ordinal(pod, entry.name, entry.uid) is None or LEFT_BY in (pod["metadata"].get("labels") or {}):
@@ -164,7 +164,7 @@ async def _mark_pods(client: AsyncCore, entry: Entry, live: Object) -> None:
 async def _delete_left_pods(client: AsyncCore, changes: Sequence[Change], seconds: float) -> None:
     """Delete the marked pods of the StatefulSets that are about to be created. Raises KubernetesError, ApiError.
 
-    A new set would adopt them, and delete the claims of those that it does not need.
+    A new StatefulSet would adopt these pods, and delete the PVCs of the pods that it does not need.
     """
     sets = [change for change in changes if (change.entry.group, change.entry.kind) == ("apps", "StatefulSet")]
     lists = await outcomes([partial(client.list, "pods", change.entry.namespace, labels=LEFT_BY) for change in sets], ApiError)

@@ -24,7 +24,10 @@ _FEW_TARGETS = 3  # so few may all have just returned
 
 
 async def leave_balancers(client: AsyncCore, name: str, rules: Rules, say: Say) -> bool:
-    """Exclude a cordoned node from all load balancers. Return False if it is kept as the last target of one. Raises ApiError."""
+    """Exclude a cordoned node from all load balancers. Raises ApiError.
+
+    Returns False if the node is kept because it is the last target of a load balancer.
+    """
     if rules.dry_run or rules.labels:  # with a selector, the node keeps serving
         return True
     try:

@@ -43,7 +43,7 @@ async def wait_ready(client: AsyncCore, seconds: float = 60.0) -> None:
 async def wait_leaders(client: AsyncCore, seconds: float = 60.0) -> None:
     """Wait until the leaders have renewed their leases. A component without a lease elects no leader.
 
-    A leader that dies keeps its lease for 15 s, so its age tells nothing; a living one renews it every 2 s
+    A dead leader keeps its lease for 15 s, so the age of a lease proves nothing. A living leader renews its lease every 2 s
     (kube-controller-manager reference, `--leader-elect-*`). Raises KubernetesError after `seconds`, ApiError.
     """
     before = await _leases(client)

@@ -102,10 +102,11 @@ async def drain_all(client: AsyncCore, nodes: Sequence[str], rules: Rules, say: 
 async def drain(client: AsyncCore, node: str, rules: Rules, say: Say = silent, refused: Say | None = None) -> Triage:
     """Cordon a node, remove it from load balancers, evict its pods and wait. Return the evicted pods and the pods left.
 
-    `say` gets what happens; `refused`, if given, gets the data that goes, the pods that hold it up, and their end.
+    `say` receives progress messages. `refused`, if given, receives the messages about lost data, about the pods that block the
+    drain, and about the end of those pods.
 
-    Raises KubernetesError (pods would be lost; a pod has several budgets; not done in time, with the budgets in the way),
-    UsageError (unknown budget), ApiError.
+    Raises KubernetesError if pods would be lost, if a pod has several disruption budgets, or if the drain times out (the error
+    names the blocking budgets). Raises UsageError for an unknown budget, and ApiError.
     """
     await client.get("nodes", node)
     await _check_budgets(client, rules.budgets)

@@ -60,12 +60,12 @@ async def make_plan(
 ) -> Plan:
     """Compare the manifests with the cluster, and return the plan. All rejected objects are reported, each with its line.
 
-    `at_once`: the plan is carried out right away. Then there are no dry runs if everything in it is new: nothing that exists
-    could be left half-changed. `take_over`: managers whose fields become ours, and go if the manifests do not have them
-    (`handover`). `try_new`: objects whose namespace comes with this plan are tried too.
+    `at_once` means that the plan is applied right away. The dry runs are then skipped if all objects are new, because no existing
+    object could be left half-changed. `take_over` names the field managers whose fields this client takes over; such fields are
+    removed if the manifests lack them (`handover`). With `try_new`, objects whose namespace this plan creates are dry-run too.
 
-    Raises ApiError (what the server says to a dry run), KubernetesError (`kube/immutable`), UsageError (unknown kind), or
-    ManyErrors of them.
+    Raises ApiError (the server rejected a dry run), KubernetesError (`kube/immutable`), UsageError (unknown kind), or ManyErrors
+    with these errors.
     """
     ordered = sorted(manifests, key=lambda each: stage(each.object["kind"]))
     coming = dict(read_crd_kind(each.object["spec"]) for each in ordered if each.object["kind"] == "CustomResourceDefinition")
@@ -102,8 +102,8 @@ async def make_plan(
 async def _try_in_new_namespaces(client: AsyncCore, works: Sequence[PlannedObject]) -> None:
     """Validate the new objects whose namespace is among the manifests. Raises ApiError, ManyErrors.
 
-    The server judges nothing in a namespace that does not exist, so such an object is tried in the client's own. Only what is
-    wrong with the object itself counts: rights, quotas and policies may be others by the time that it is created.
+    The server validates nothing in a namespace that does not exist, so such an object is dry-run in the client's own namespace.
+    Only errors in the object itself count, because permissions, quotas and policies may differ when the object is created.
     """
     spaces = {work.manifest.name: work.live for work in works if work.item["kind"] == "Namespace"}
     definitions = [work for work in works if work.item["kind"] == "CustomResourceDefinition" and not work.proved]
@@ -139,7 +139,8 @@ async def _resource(client: AsyncCore, each: Manifest, coming: Mapping[tuple[str
 async def read_live(client: AsyncCore, targets: Sequence[tuple[Resource, str, str]]) -> list[Object | None]:
     """Read objects by (resource, namespace, name). None stands for an object that does not exist. Raises ApiError.
 
-    For many of one kind and namespace one page of a list is read; what is not on it, or may not be listed, is read by name.
+    If many objects share a kind and namespace, one page of their list is read. Objects that are not on that page, or that the
+    user may not list, are read by name.
     """
     lists = groups(targets)
     answers = await client.send_all([build_page_request(resource, namespace) for (resource, namespace), _ in lists])
@@ -229,7 +230,7 @@ async def _try_all(client: AsyncCore, works: Sequence[PlannedObject], *, force: 
 
 
 async def _find_recreation_losses(client: AsyncCore, work: PlannedObject) -> tuple[Loss, ...]:
-    """Find what `recreate` would destroy, for the error that mentions it."""
+    """Find the data that recreating the object would destroy, for the error that mentions `recreate`."""
     await _try_as_new(client, [work])
     return await client.run(find_losses("recreate", work.live or {}, work.recreated or work.item, managers=(client.manager,)))
 

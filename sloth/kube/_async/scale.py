@@ -31,8 +31,8 @@ async def scale(
 ) -> Object:
     """Set the number of replicas, and return the resulting Scale object.
 
-    With `current` or `version` only if the object has so many replicas, or that resource version. Raises KubernetesError (it has
-    another number), UsageError (the kind has no replicas), ApiError.
+    With `current` or `version`, the object is scaled only if it has that number of replicas, or that resource version. Raises
+    KubernetesError (the object has another number of replicas), UsageError (the kind has no replicas), ApiError.
     """
     resource = await client.resource(kind)
     place = client.place(resource, namespace)

@@ -75,7 +75,7 @@ async def until_so(client: AsyncCore, targets: Sequence[Place], until: Until, se
 async def wait_current(client: AsyncCore, targets: Sequence[Place], seconds: float) -> list[Object]:
     """Wait until all targets are ready by the rules of kstatus, and return them. A failed object ends the wait at once.
 
-    Raises KubernetesError with the state of each that is not, and its pods; ApiError.
+    Raises KubernetesError with the state and the pods of each unready target. Also raises ApiError.
     """
     left, seen = list(targets), dict[tuple[str, str, str], Object]()
     for poll in (polls := _polls(seconds, EVERY)):
@@ -119,7 +119,7 @@ async def unready(client: AsyncCore, item: Object) -> list[str]:
 async def wait_gone(client: AsyncCore, targets: Sequence[Target], seconds: float, every: float = EVERY) -> None:
     """Wait until the targets are deleted. A new object with the same name is ignored.
 
-    Raises KubernetesError that says what holds each that is left, ApiError.
+    Raises KubernetesError, which says what blocks the deletion of each remaining target. Also raises ApiError.
     """
     left = list(targets)
     for poll in (polls := _polls(seconds, every)):

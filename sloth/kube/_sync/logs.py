@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 def sources(client: Core, what: str, namespace: str | None, labels: Selector, options: LogOptions) -> list[Source]:
     """Return the log sources of a pod (`web-0`), of a workload or service (`deploy/web`), or of the pods with `labels`.
 
-    Raises UsageError, KubernetesError (it has no pods), ApiError.
+    Raises UsageError, KubernetesError (no pods were found), ApiError.
     """
     if bool(what) == bool(labels):
         raise UsageError(

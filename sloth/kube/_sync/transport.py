@@ -1,7 +1,7 @@
 # Written by `make sync` from sloth/kube/_async/transport.py: change that file.
 """Sends a request until its response is final, with credentials, rate limit, retries and one renewal after a 401.
 
-Observers and shared reads (`coalesce_reads`) stand around that, for clients that have them.
+If a client has observers or shared reads (`coalesce_reads`), they wrap the whole sequence of attempts.
 """
 
 from __future__ import annotations

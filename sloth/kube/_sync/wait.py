@@ -76,7 +76,7 @@ def until_so(client: Core, targets: Sequence[Place], until: Until, seconds: floa
 def wait_current(client: Core, targets: Sequence[Place], seconds: float) -> list[Object]:
     """Wait until all targets are ready by the rules of kstatus, and return them. A failed object ends the wait at once.
 
-    Raises KubernetesError with the state of each that is not, and its pods; ApiError.
+    Raises KubernetesError with the state and the pods of each unready target. Also raises ApiError.
     """
     left, seen = list(targets), dict[tuple[str, str, str], Object]()
     for poll in (polls := _polls(seconds, EVERY)):
@@ -120,7 +120,7 @@ def unready(client: Core, item: Object) -> list[str]:
 def wait_gone(client: Core, targets: Sequence[Target], seconds: float, every: float = EVERY) -> None:
     """Wait until the targets are deleted. A new object with the same name is ignored.
 
-    Raises KubernetesError that says what holds each that is left, ApiError.
+    Raises KubernetesError, which says what blocks the deletion of each remaining target. Also raises ApiError.
     """
     left = list(targets)
     for poll in (polls := _polls(seconds, every)):

@@ -16,7 +16,7 @@ _WRITES: dict[str, Action] = {"change": "change", "recreate": "recreate", "delet
 
 
 def add_losses(changes: Sequence[Change], managers: Collection[str]) -> Call[tuple[Change, ...]]:
-    """Return the changes, each with what it destroys."""
+    """Return the changes, each with its `losses` set to the data that the change destroys."""
     writes = {}
     for index, change in enumerate(changes):
         if change.action == "create" and change.object:
@@ -33,7 +33,7 @@ def add_losses(changes: Sequence[Change], managers: Collection[str]) -> Call[tup
 
 
 def list_recreation_losses(plan: Plan) -> list[Loss]:
-    """List the losses that no manifest asks for: they come only from deleting an object in order to change it."""
+    """List the data losses that occur only because an object must be deleted and recreated in order to change."""
     losses = [loss for change in plan.changes if change.action == "recreate" for loss in change.losses]
     return [loss for loss in losses if loss.needs_consent and loss.code != "exposure"]
 

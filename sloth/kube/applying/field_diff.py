@@ -28,7 +28,7 @@ class Field:
     after: str
 
     def redact(self) -> Field:
-        """Return the field as it may be printed: plans end up in the logs of pipelines."""
+        """Return the field with secrets redacted, because printed plans end up in the logs of pipelines."""
         return Field(self.path, redact_field(self.path, self.before), redact_field(self.path, self.after))
 
 
@@ -45,7 +45,8 @@ def may_repeat_secret_values(annotation: str) -> bool:
 def diff_objects(live: Object | None, wanted: Object) -> tuple[Field, ...]:
     """Return every leaf field that differs. The values of a Secret are masked, so only the fact that they differ shows.
 
-    kubectl's note of what it applied last goes with the first apply of ours, and is no change that anybody asked for.
+    The removal of kubectl's last-applied annotation is not listed. sloth's first apply removes that annotation, and the user did
+    not ask for that change.
     """
     before = _normalize_for_diff(fold_string_data(live or {}))
     after = _normalize_for_diff(fold_string_data(wanted))

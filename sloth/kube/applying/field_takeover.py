@@ -1,10 +1,12 @@
 """Takes over fields from other field managers before an apply, so that a field removed from a manifest leaves the object.
 
-A field that another manager owns stays when we stop to apply it. What `kubectl apply` sets client-side is owned so, and
-`kubectl apply --server-side` therefore moves that ownership to itself; this is the same rule (kubectl, pkg/cmd/apply/apply.go,
-`migrateToSSAIfNecessary`; client-go, util/csaupgrade). A field that was in kubectl's manifest, but had been set by another
-command before, is moved as well: kubectl left a note of that manifest. Others are moved only if they are named: a manifest may be
-but a part of what they made.
+A field that another manager owns stays when sloth stops applying the field. The fields that client-side `kubectl apply` sets have
+such an owner, so `kubectl apply --server-side` moves their ownership to itself. This module follows the same rule (kubectl,
+pkg/cmd/apply/apply.go, `migrateToSSAIfNecessary`; client-go, util/csaupgrade).
+
+A field that was in kubectl's last-applied manifest is taken over even if another command had set the field before. The fields of
+other managers are taken over only if the caller names those managers, because a manifest may contain only a part of what they
+created.
 """
 
 from __future__ import annotations
@@ -67,7 +69,10 @@ def find_entries_to_take_over(live: Object, item: Object, manager: str, named: C
 
 
 def _find_keys_kubectl_keeps(live: Object, item: Object, note: Object | None) -> Object:
-    """Find the keys of a Secret that `kubectl apply` of this item would leave: it removes only those that it sent as `data`."""
+    """Find the keys of a Secret that `kubectl apply` of this item would keep.
+
+    kubectl removes only keys that it sent as `data`.
+    """
     if not is_secret(live):
         return {}
     sections = (item.get("data"), item.get("stringData"), (note or {}).get("data"))
@@ -77,7 +82,10 @@ def _find_keys_kubectl_keeps(live: Object, item: Object, note: Object | None) ->
 
 
 def _adopt_string_data(live: Object, manager: str, named: Collection[str]) -> list[Object]:
-    """Make an entry for the keys that we, or the named managers, applied as `stringData`: in `data` they have no owner."""
+    """Build a `managedFields` entry for the Secret keys that this manager or the named managers applied as `stringData`.
+
+    The server stores these keys in `data`, where the keys have no owner.
+    """
     if not is_secret(live):
         return []
     applied: set[str] = set()
@@ -159,9 +167,10 @@ def left(live: Object, after: Object, going: Sequence[Object]) -> Object:
 
 
 def find_leftover_entries(live: Object, after: Object, manager: str, going: Sequence[Object] = ()) -> list[Object]:
-    """Return the entries whose fields are not in the manifest but stay because a manual tool set them. Input for `left`.
+    """Return the `managedFields` entries whose fields are not in the manifest but stay because a manual tool set them.
 
-    Where we applied the object before, only what we have just stopped to apply counts: of the rest was told then.
+    The result is the input for `left`. If this manager applied the object before, only the fields that the manifest has just
+    dropped count, because the earlier apply already reported the other fields.
     """
     before = next((each for each in list_manager_entries(live) if _is_own_apply(each, manager)), None)
     now = next((each.get("fieldsV1") or {} for each in list_manager_entries(after) if _is_own_apply(each, manager)), {})

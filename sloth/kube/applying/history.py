@@ -1,10 +1,10 @@
 """Stores the last five applies of an apply set beside its inventory, so that the set can be rolled back.
 
-Each is a ConfigMap `SET.apply-N` (with further ones where the objects do not fit into one): the objects as they were sent,
-compressed. Values of Secrets are taken out of them and kept sealed with sloth's key: whoever may read the
-ConfigMap, or a backup of etcd, reads none of them, and a rollback that would bring a Secret back needs the key.
+Each apply is stored in a ConfigMap `SET.apply-N`, which holds the compressed objects as they were sent. Further ConfigMaps are
+used if the objects do not fit. The values of Secrets are extracted and encrypted with sloth's key, so nobody can read the values
+from the ConfigMap or from a backup of etcd. A rollback that restores a Secret needs the key.
 
-An apply that may have a secret anywhere else is then sealed once more as a whole, which gives a document of the same form.
+An apply that may contain a secret anywhere else is also encrypted as a whole, which gives a document of the same form.
 """
 
 from __future__ import annotations

@@ -105,9 +105,9 @@ def subtract_field_set(one: Fields, other: Fields) -> dict[str, Any]:
 
 
 def select_last_applied_fields(fields: Fields, note: Any, wanted: Any, live: Any) -> dict[str, Any]:
-    """Return the `fields` that the previously applied manifest (`note`) set and that still have the values it set.
+    """Return the `fields` that the previously applied manifest (`note`) set and that still have that manifest's values.
 
-    What the manifest of today has no more is taken with all that is in it, defaults too.
+    A field that the current manifest no longer has is returned with all its nested fields, including defaults.
     """
     found = {}
     for step, inner in fields.items():

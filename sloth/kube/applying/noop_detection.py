@@ -1,9 +1,11 @@
 """Proves from the live object alone that an apply would change nothing, so that no request to the server is needed.
 
-The server records which fields each manager applied (`metadata.managedFields`, in the form FieldsV1 of
-kubernetes-sigs/structured-merge-diff: `f:` a field, `k:` an item of a list by its keys, `v:` a value of a set, `.` the thing
-itself, `{}` a leaf). If the fields that we applied last are those of the manifest, and each still has the manifest's value, then
-applying the manifest is what it was then: nothing. Whatever is not proved so counts as not known, and the server is asked.
+The server records which fields each manager applied in `metadata.managedFields`. The format is FieldsV1 of
+kubernetes-sigs/structured-merge-diff: `f:` is a field, `k:` a list item by its keys, `v:` a value of a set, `.` the element
+itself, and `{}` a leaf.
+
+An apply changes nothing if the fields that sloth applied last are the manifest's fields, and each field still has the manifest's
+value. In all other cases the result is unknown, and the server is asked.
 """
 
 from __future__ import annotations

@@ -33,13 +33,17 @@ class ApplySet:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """The planned change to one object. `predicted`: the object's kind or namespace is created by this same apply.
+    """The planned change to one object.
 
-    `settled`: the object and its owners are as they would be afterwards, so nothing needs to be sent. `why`: the fields for which
-    it is recreated. `mark`: tells whether it is still what was compared (`fingerprint`).
-    `handover`: fields that client-side apply set become ours first. `stays`: fields that the manifest has not, and that stay
-    since the `holders` set them. `result`: the object as the dry run gave it. `live`: as it is now. `losses`: what the
-    change destroys.
+    `predicted` means that this same apply creates the object's kind or namespace. `settled` means that the object and its field
+    owners already match the result, so nothing needs to be sent. `why` lists the fields that force a recreation. `mark` is a
+    fingerprint that shows whether the object has changed since the comparison.
+
+    `handover` means that the fields set by client-side apply are taken over first. `stays` lists the fields that the manifest
+    lacks, but that stay because the `holders` set them.
+
+    `result` is the object that the dry run returned, `live` is the current object, and `losses` is the data that the change
+    destroys.
     """
 
     action: Action

@@ -1,7 +1,7 @@
 """Defines the plan file that `diff --out` saves and that `apply FILE` compares with the cluster before it changes anything.
 
-The file is no programme: applying it plans again from the objects in it, and goes on only if the result is the same. Its digest
-tells damage and edits apart from what was saved; it keeps nobody out. Values of Secrets are in it sealed.
+The file is not replayed: sloth plans again from the file's objects, and continues only if the result is the same. The file's
+digest detects damage and edits, but does not protect against an attacker. The values of Secrets are encrypted in the file.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ class SavedPlan:
         return [Manifest(each.object, each.where) for each in self.changes if each.object is not None]
 
     def list_unsealed(self) -> list[str]:
-        """List the manifests that seem to have a credential outside a Secret. Sealing them would tie the plan to a key."""
+        """List the manifests that seem to have a credential outside a Secret.
+
+        These manifests are not encrypted, because encryption would tie the plan to a key.
+        """
         others = [change for change in self.changes if change.object and not is_secret(change.object)]
         return [change.where for change in others if any(find_secrets(change.object, certain=True))]
 
@@ -216,7 +219,7 @@ def _describe_plan_drift(saved: SavedPlan, plan: Plan) -> Iterator[str]:
 
 
 def _list_new_losses(was: Change, now: Change) -> list[Loss]:
-    """List the losses that whoever read the plan could not see in it."""
+    """List the data losses that the saved plan did not show."""
     announced = {loss.text for loss in was.losses}
     return [loss for loss in now.losses if loss.needs_consent and loss.text not in announced]
 

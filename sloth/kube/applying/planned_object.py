@@ -57,7 +57,7 @@ class PlannedObject:
 
     @property
     def trial(self) -> Object:
-        """What the dry run applies."""
+        """The object that the dry run applies."""
         return use_live_alternatives(self.live, self.item) if self.live and self.switches else self.sent
 
     def simulate_takeover(self, live: Object, result: Object) -> Object:

@@ -22,7 +22,7 @@ Given: TypeAlias = str | Path | Object | tuple[str, bytes] | Manifest
 
 @dataclass(frozen=True, slots=True)
 class Proposal:
-    """A plan, and how it is to be carried out. `digest` names it in the audit log."""
+    """A plan, with the options for applying the plan. `digest` identifies the plan in the audit log."""
 
     plan: Plan
     chosen: ApplySet | None = None

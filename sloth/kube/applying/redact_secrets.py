@@ -1,6 +1,6 @@
 """Removes the values of Secrets from objects, so that the values can be stored encrypted and restored later.
 
-A Secret without its values keeps the names of them, so that a record of it still says what it has.
+A Secret without its values keeps its key names, so that the stored Secret still shows which keys it has.
 """
 
 from __future__ import annotations

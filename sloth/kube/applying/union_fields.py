@@ -1,7 +1,8 @@
 """Handles workload fields that hold one of several alternatives, where the server has filled in the default alternative.
 
-A Deployment that changes to `Recreate` still has the `rollingUpdate` that no manifest named, so server-side apply is refused.
-`kubectl apply` removes it (`retainKeys` of the strategic merge patch). Here it becomes ours first, and goes with the apply.
+A Deployment that changes to `Recreate` still has the default `rollingUpdate`, which no manifest named, so server-side apply is
+refused. `kubectl apply` removes the field (`retainKeys` of the strategic merge patch). sloth first takes ownership of the field,
+so that the apply removes the field.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Validates objects against their schemas: finds unknown fields, wrong types and missing fields, each with its path.
 
-What a schema of Kubernetes may say: kubernetes.io, "Extend the Kubernetes API with CustomResourceDefinitions", Validation.
-Patterns and CEL rules are the server's to check, which a dry run asks; here is what can be schema without it.
+The keywords of a Kubernetes schema are described at kubernetes.io, "Extend the Kubernetes API with CustomResourceDefinitions",
+Validation. Patterns and CEL rules are not checked here; the server checks those in a dry run.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _TYPE_NAMES = {
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """What is wrong, and where in the object."""
+    """A schema violation, with its path in the object."""
 
     path: Path
     what: str

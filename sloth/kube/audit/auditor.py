@@ -1,7 +1,8 @@
-"""The observer that writes the audit log.
+"""Defines the client observer that writes API calls to the audit log.
 
-A call that may change something is written twice: before it goes out, on the disk by then (a log that cannot be written keeps
-the call from being made), and with its result after. Dry runs, which change nothing, are written once and not waited for.
+A call that may change something is logged twice. The first entry is on disk before the call is sent, so the call is not sent if
+the log cannot be written. The second entry has the result. A dry run changes nothing, so a dry run is logged once, without
+waiting for the disk.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Manages the files of an audit log: the current `audit.jsonl`, rotated files named after their lines, and the head file.
 
-The head says how long the log is at least and where it begins, so that lines taken away at either end are missed. It is written
-after the lines that it tells of have reached the disk.
+The head file records where the log begins and its minimum length, so that lines removed from either end are detected. The head
+file is written only after the lines that it covers have reached the disk.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def parse_last_line_number(path: Path) -> int:
 
 
 def read_head(folder: Path) -> Head | None:
-    """The head, or None if there is none that can be read. Raises OSError."""
+    """Read the head file. Return None if the file is missing or cannot be decoded. Raises OSError."""
     try:
         text = msgspec.json.decode((folder / "head").read_bytes(), type=prepare(_Text))
     except (FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError):

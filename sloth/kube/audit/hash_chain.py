@@ -1,8 +1,10 @@
 """Implements the hash chain of the audit log without file access: each line holds its own hash and the previous line's.
 
-A line is a JSON object whose last two fields are `prev` and `hash`. `hash` is the SHA-256 of the line's own bytes up to it, so
-that any change shows, one of white space too. Three events are the log's own: `torn` names by digest what a crash left half
-written before it, `gap` says that the log was found shorter or other than it had been; `opened` begins a file.
+A line is a JSON object whose last two fields are `prev` and `hash`. `hash` is the SHA-256 of the line's bytes before that field,
+so any change is detected, even in white space.
+
+Three events describe the log itself. `torn` has the digest of the preceding text that a crash left half written. `gap` says that
+the log was found truncated or changed. `opened` begins a file.
 """
 
 from __future__ import annotations

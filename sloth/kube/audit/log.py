@@ -20,7 +20,8 @@ _LOCK = threading.Lock()
 class AuditLog(msgspec.Struct, eq=False):
     """An observer that creates an `Auditor` for the directory `folder` at the first call that changes something.
 
-    The folder may be a function that gives it then. `by`: whom the log names, if not the user of this machine.
+    `folder` may be a function, which is called at that time. `by` is the user that the log names; the default is the user of this
+    machine.
     """
 
     folder: Path | Callable[[], Path]

@@ -38,7 +38,7 @@ def append_entry(log: Path, entry: dict[str, Any]) -> None:
 def log_change(log: Path, change: dict[str, Any]) -> Iterator[dict[str, Any]]:
     """Log the change before the block runs, and log its result afterwards, with what the block adds to the yielded mapping.
 
-    Raises StateError: what cannot be logged is not done.
+    Raises StateError if the change cannot be logged. The block then does not run.
     """
     call, began = secrets.token_hex(6), time.monotonic()
     more: dict[str, Any] = {}

@@ -58,7 +58,7 @@ class Verdict:
 def verify(folder: Path, anchor: str = "") -> Verdict:
     """Verify every line and the head. `anchor` is the hash of a line that was recorded elsewhere and must be in the log.
 
-    Only what was there when it began is read, so that others may write meanwhile. Raises StateError.
+    Only the lines that existed at the start are read, so that other processes may write meanwhile. Raises StateError.
     """
     with _open_log_snapshot(folder) as (logs, head):
         if head is None:
@@ -187,7 +187,7 @@ def _read_lines(log: _LogFile) -> Iterator[bytes]:
 
 
 def _read_backwards(log: _LogFile, last_bytes: int) -> Iterator[bytes]:
-    """Yield the lines of a file, last first. The text after the last newline is spoiled, because it is no complete line."""
+    """Yield the lines of a file, last first. Text after the last newline is an incomplete line, and is marked as cut short."""
     with log.open() as file:
         end = log.size
         first, rest = max(0, end - last_bytes), b"(cut short)"

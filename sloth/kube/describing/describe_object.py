@@ -97,7 +97,7 @@ def add_facts(item: Object, around: RelatedObjects, out: Text, now: datetime) ->
 
 
 def _select_annotations(item: Object) -> Object:
-    """Leave out kubectl's copy of the object, and hide what repeats a Secret's values."""
+    """Return the annotations without kubectl's copy of the object, and mask annotations that repeat a Secret's values."""
     annotations = omit_keys(part(mask_secret_values(item)["metadata"], "annotations"), LAST_APPLIED)
     if not is_secret(item):
         return annotations

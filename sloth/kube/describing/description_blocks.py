@@ -79,7 +79,7 @@ class Text:
             self.blocks.append(Block(title, field, lines=list(_format_tree_lines(value))))
 
     def rest(self, title: str, fields: Mapping[str, Any], *shown: str) -> None:
-        """Add the fields that are not shown yet. So nothing is missing, including what a later Kubernetes adds."""
+        """Add the fields that are not shown yet, so that no field is missing, even a field that a later Kubernetes adds."""
         self.tree(title, {key: value for key, value in omit_keys(fields, *shown).items() if value not in (None, "", [], {})})
 
     @property

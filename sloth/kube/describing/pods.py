@@ -138,7 +138,7 @@ def _format_env_source(source: Map) -> str:
 
 
 def _format_union_field(choice: Map) -> str:
-    """Format a field whose key says what it is: `configMap name=app`."""
+    """Format a union field, whose key names the chosen alternative: `configMap name=app`."""
     return " ".join(word for kind, settings in choice.items() for word in (kind, *flatten(settings)))
 
 

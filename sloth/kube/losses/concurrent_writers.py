@@ -226,7 +226,10 @@ class WriterSearch:
         }
 
     def _list_writers(self, claim: str, namespace: str) -> Call[list[Object]]:
-        """List the objects that write to a PVC, including those that the same plan stops: nothing waits for their pods."""
+        """List the objects that write to a PVC.
+
+        Objects that the same plan stops are included, because nothing waits for their pods to end.
+        """
         if namespace not in self._writers:
             live = yield from self._reader.read_all(WITH_PODS, namespace, whole=True)
             self._writers[namespace] = {}

@@ -20,7 +20,7 @@ _REPLICATED = [BY_NAME[name] for name in ("deployment", "statefulset", "replicas
 
 
 def read_autoscaling(item: Object) -> Map:
-    """Return target and bounds as a HorizontalPodAutoscaler names them; nothing if the object is no autoscaler."""
+    """Return an autoscaler's target and bounds in the form of a HorizontalPodAutoscaler, or {} for any other object."""
     spec = spec_of(item)
     if (group_of(item), item["kind"]) == ("keda.sh", "ScaledObject"):
         return {

@@ -18,7 +18,10 @@ _ITEM = "[]"  # the step into a list; the item's name follows
 
 
 def _find_writers(live: Object, path: Sequence[str]) -> list[Object]:
-    """Find the entries of `managedFields` that cover a field. For a field within a list, those that cover any of the list."""
+    """Find the entries of `managedFields` that cover a field.
+
+    For a field within a list, return the entries that cover any part of the list.
+    """
     found = []
     for entry in live["metadata"].get("managedFields") or ():
         fields = entry.get("fieldsV1") or None
@@ -38,7 +41,10 @@ def _is_own_entry(entry: Object, managers: Collection[str]) -> bool:
 
 
 def _find_key_writers(secret: Object, key: str) -> list[Object]:
-    """Find who wrote a key. An apply of `stringData` overwrites a value and leaves its owner, so the times decide."""
+    """Find the `managedFields` entries that wrote a Secret's key.
+
+    An apply of `stringData` overwrites a value without changing its owner, so the timestamps of the entries decide.
+    """
     owners = []
     appliers = []
     for entry in secret["metadata"].get("managedFields") or ():
@@ -131,7 +137,10 @@ def _list_missing_paths(before: object, after: object, path: tuple[str, ...]) ->
 
 
 def _list_missing_items(before: list[object], after: list[object], path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
-    """Compare the items by name if each has its own, and else the changed ones in their order."""
+    """Yield the paths that a list has lost.
+
+    Items are matched by name if every item has a unique name. Otherwise the changed items are matched in their order.
+    """
     old = _index_by_name(before)
     new = _index_by_name(after)
     if len(old) == len(before):

@@ -49,7 +49,7 @@ class Reader:
         return next((kind for kind in kinds if (kind.group, kind.kind) == wanted), None)
 
     def read_one(self, kind: Resource, name: str, namespace: str = "") -> Call[Object | None]:
-        """Read an object; None if it is not found or cannot be read. The caller says what is unknown then."""
+        """Read an object. Return None if the object is not found or cannot be read; the caller then reports what is unknown."""
         path = kind.path(namespace)
         self._single_reads[path] += 1
         if self._single_reads[path] > _MAX_SINGLE_READS and path not in self._by_name:

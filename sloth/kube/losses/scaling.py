@@ -25,7 +25,7 @@ def simulate_scaling(live: Object, replicas: int) -> Call[Object | None]:
 
 
 def read_replicas_path(reader: Reader, live: Object) -> Call[str]:
-    """Return the field that the `scale` subresource sets; nothing if it is unknown."""
+    """Return the path of the field that the `scale` subresource sets, or "" if the field is unknown."""
     if not is_custom(live) or "replicas" in spec_of(live):
         return ".spec.replicas"
     kind = yield from reader.find_kind(live)
@@ -55,7 +55,7 @@ def can_scale_lower(live: Object, result: Object) -> bool:
 
 
 def read_scale_target(reader: Reader, autoscaler: Object) -> Call[Object | None]:
-    """Read what an autoscaler scales, if that is of a kind that deletes claims."""
+    """Read the object that an autoscaler scales, if objects of that kind can delete PVCs."""
     reference = spec_of(autoscaler).get("scaleTargetRef")
     if not isinstance(reference, dict) or not (reference.get("kind") == "StatefulSet" or is_custom(reference)):
         return None

@@ -1,4 +1,4 @@
-"""The claims that a StatefulSet deletes. Source: kubernetes.io, "StatefulSets", PersistentVolumeClaim retention."""
+"""Finds the PVCs that a StatefulSet deletes. Source: kubernetes.io, "StatefulSets", PersistentVolumeClaim retention."""
 
 from __future__ import annotations
 
@@ -38,14 +38,20 @@ def get_pod_ordinals(item: Object) -> range:
 
 
 def find_ordinal(pod: Object, name: str, uid: str) -> int | None:
-    """Return a pod's number in the set of this name and uid. None if it has another name or another controller."""
+    """Return a pod's ordinal in the StatefulSet with this name and uid.
+
+    Returns None if the pod's name does not match, or if the pod has another controller.
+    """
     prefix, _, number = pod["metadata"]["name"].rpartition("-")
     is_foreign = any(owner.get("controller") and owner.get("uid") != uid for owner in owners_of(pod))
     return int(number) if prefix == name and number.isdecimal() and not is_foreign else None
 
 
 def build_claim_name_pattern(item: Object, templates: Iterable[str] = ()) -> str:
-    """Return the pattern of a set's claims from these templates, or from any. Its group is the pod's number."""
+    """Return a regular expression for the names of a StatefulSet's PVCs. Its capture group is the pod's ordinal.
+
+    The expression matches the PVCs of the given `templates`, or of any template if none is given.
+    """
     prefix = "|".join(map(re.escape, templates)) or ".+"
     name = re.escape(item["metadata"].get("name", ""))
     return rf"(?:{prefix})-{name}-(\d+)"

@@ -1,8 +1,9 @@
 """Converts a protobuf message to the dict that the same object's JSON would give.
 
-Protobuf tells no difference between an empty list and none, and Kubernetes writes empty text and zeros that JSON leaves out.
-What JSON does with an empty field is in the tags of the Go types, from which each field has a trait: `n` null if it is absent,
-`z` left out if it is empty, `i` a struct whose fields belong to the one around it, none: it is there if it was sent.
+Protobuf does not distinguish an empty list from a missing list, and Kubernetes writes empty strings and zeros that JSON omits.
+The tags of the Go types say how JSON treats an empty field, and give each field a trait. `n` means null if absent, `z` means
+omitted if empty, and `i` means a struct whose fields are inlined into the enclosing struct. A field without a trait is present if
+the server sent the field.
 """
 
 from __future__ import annotations

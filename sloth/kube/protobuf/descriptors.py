@@ -1,7 +1,8 @@
-"""The messages of Kubernetes' built-in kinds, from `kinds.gz`; `python -m tools.descriptors VERSION` makes that file.
+"""Loads the protobuf descriptors of Kubernetes' built-in kinds from `kinds.gz`.
 
-Which one it is: `VERSION` and `DIGEST`, which a test compares with the file. Derived from the Go modules k8s.io/api,
-apimachinery, apiextensions-apiserver and kube-aggregator (Apache License 2.0).
+`python -m tools.descriptors VERSION` generates that file. `VERSION` and `DIGEST` identify the file, and a test compares both with
+the file. The descriptors are derived from the Go modules k8s.io/api, apimachinery, apiextensions-apiserver and kube-aggregator
+(Apache License 2.0).
 """
 
 from __future__ import annotations

@@ -61,7 +61,7 @@ class ExecProtocol:
             )
 
     def close_stdin(self) -> None:
-        """Queue the end of input, with a server that understands it."""
+        """Queue the message that closes stdin, if the server supports that message."""
         if self._stdin_open and self.half_close:
             self.channels.send(CLOSE, bytes((STDIN,)))
         self._stdin_open = False

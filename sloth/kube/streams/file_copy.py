@@ -128,8 +128,8 @@ class CopyToContainer:
     def idle(self) -> None:
         """Handle a stalled or lost connection. Raises KubernetesError if tar has printed an error before.
 
-        kubelet and containerd may never tell that a command has ended which did not read all of its input (seen with 1.36.3 and
-        2.4.2; kubectl waits for ever).
+        The kubelet and containerd may never report the end of a command that did not read all of its input (seen with kubelet
+        1.36.3 and containerd 2.4.2; kubectl waits forever).
         """
         if self._stderr:
             raise build_tar_error(self.target, 0, bytes(self._stderr))

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 class Forwarder:
     """Forwards local ports until `close`. `ports` are the local ports in the requested order, `targets` the ports of `pod`.
 
-    It is seen by the observers of the client, but has connections of its own. `failed` is told, in that thread, what single
-    connections met. Raises ApiError, KubernetesError, UsageError when it is made.
+    The forwarder has its own connections, but the client's observers see its requests. `failed` is called in the forwarder's
+    thread with the errors of individual connections. The constructor raises ApiError, KubernetesError, UsageError.
     """
 
     def __init__(

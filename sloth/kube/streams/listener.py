@@ -50,7 +50,7 @@ class Listener:
     `ports` are the local ports in the requested order, and `targets` are the pod's ports. `failed` receives the errors of
     individual connections.
 
-    When the pod is gone, the next connection looks for its successor, which a workload or a service has.
+    If the pod of a workload or service is gone, the next connection looks for a replacement pod.
     """
 
     def __init__(self, client: AsyncCore, failed: Callable[[SlothError], None] | None = None) -> None:

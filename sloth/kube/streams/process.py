@@ -29,7 +29,8 @@ class Done:
 class Process:
     """A running command. Iterating yields pieces of its output (channel 1 is stdout, 2 is stderr) until the command ends.
 
-    All methods may be called from any thread. Leaving it early does not end the command: containers know no hang-up.
+    All methods may be called from any thread. Closing the connection early does not end the command, because containers receive
+    no hang-up signal.
     """
 
     def __init__(self, session: Session, remote: ExecProtocol) -> None:

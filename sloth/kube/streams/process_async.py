@@ -17,7 +17,8 @@ from sloth.kube.streams.websocket_channels import Piece
 class AsyncProcess:
     """A running command. Iterating yields pieces of its output (channel 1 is stdout, 2 is stderr) until the command ends.
 
-    One task may iterate while others write. Leaving it early does not end the command: containers know no hang-up.
+    One task may iterate while other tasks write. Closing the connection early does not end the command, because containers
+    receive no hang-up signal.
     """
 
     def __init__(self, session: AsyncSession, remote: ExecProtocol) -> None:

@@ -181,7 +181,7 @@ class _Handler(BaseHTTPRequestHandler):
             watcher.join()
 
     def _end_on_hangup(self, stream: Stream) -> None:
-        """End a quiet watch when the program drops it: k9s opens new ones for each view."""
+        """End an idle watch when the client program disconnects. k9s opens new watches for each view."""
         poll = select.poll()
         poll.register(self.connection, select.POLLIN)
         poll.poll()

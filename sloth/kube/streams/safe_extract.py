@@ -1,7 +1,8 @@
 """Extracts the entries of an untrusted archive below one directory, and never outside of that directory.
 
-Every step down is an `open` relative to the folder above it that follows no link (openat, O_NOFOLLOW), so that neither a name nor
-a link of the archive, nor one that lies there already, leads out. Files appear whole, under a temporary name first.
+Each path component is opened relative to its parent directory, without following links (openat, O_NOFOLLOW). So no name or link
+in the archive, and no existing link, can lead outside. Each file is written under a temporary name first, so that only complete
+files appear.
 """
 
 from __future__ import annotations
@@ -208,7 +209,7 @@ def _remove_non_directory(name: str, folder: int) -> None:
 def is_link_inside_copy(depth: int, target: str) -> bool:
     """Return whether a link `depth` directories below the top of the copy (-1: the top itself) points inside the copy.
 
-    `..` may only come first: behind a name, which may be a link too, it could lead anywhere.
+    `..` is allowed only at the start of the target. After a name, which may itself be a link, `..` could lead anywhere.
     """
     parts = [part for part in target.split("/") if part not in ("", ".")]
     ups = next((at for at, part in enumerate(parts) if part != ".."), len(parts))

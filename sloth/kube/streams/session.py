@@ -56,9 +56,9 @@ class Session:
         self._closed = False
 
     def order(self, work: Callable[[], None], size: int = 0) -> None:
-        """Queue `work` for the thread that does the I/O, which alone may use the machine. Blocks while much data is unsent.
+        """Queue `work` for the thread that does the I/O, because only that thread may use the state machine.
 
-        Without a size it never waits, and may be called from a signal handler.
+        Blocks while much data is unsent. Without a `size`, this method never blocks, and may be called from a signal handler.
         """
         if size:
             with self._count:

@@ -50,7 +50,10 @@ def splice_sockets(client: socket.socket, server: socket.socket, early: bytes) -
 
 
 def _wait_for_client_close(client: socket.socket) -> None:
-    """Wait until the client closes. A ping to a closed socket would reset it, and discard what a slow reader has yet to get."""
+    """Wait until the client closes the connection.
+
+    A ping to a closed socket would reset the connection, and discard the data that a slow client has not read yet.
+    """
     with suppress(OSError):
         client.setblocking(True)
         client.shutdown(socket.SHUT_WR)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class Tunnel:
     """A connection to a port of a pod. Iterating yields the received data until the connection ends. Thread-safe.
 
-    There is no half close: a server that waits for the end of what it is sent never sees it before `close`.
+    The connection cannot be half-closed, so a server that waits for the end of its input keeps waiting until `close`.
     """
 
     def __init__(self, session: Session, port: Port) -> None:

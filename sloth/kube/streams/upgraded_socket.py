@@ -1,7 +1,7 @@
 """Wraps an upgraded socket for the sync client. One thread at a time sends and receives, and any thread may wake that thread.
 
-One thread, because a TLS connection must not be read and written by two at once; without blocking, because a peer that cannot
-write does not read either.
+Only one thread does the I/O, because two threads must not read and write a TLS connection at once. The socket is non-blocking,
+because a peer that cannot write also stops reading.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class UpgradedSocket:
         return self._wake_writer.fileno()
 
     def wake(self) -> None:
-        """End a `wait` in another thread, or the next one."""
+        """Interrupt the current `wait` in another thread, or the next `wait` if no thread is waiting."""
         with suppress(OSError):  # full: it is awake already; closed: nobody waits any more
             self._wake_writer.send(b"\0")
 
@@ -116,7 +116,7 @@ class UpgradedSocket:
 def enable_keepalive(sock: socket.socket) -> None:
     """Enable TCP keepalive, so that the system detects a dead peer on a connection that may be idle for hours.
 
-    A socket of this machine, which a `Route` may give, has its own way to know.
+    A Unix socket, which a `Route` may return, is skipped, because such a socket detects a dead peer by itself.
     """
     if sock.family == getattr(socket, "AF_UNIX", None):
         return

@@ -48,8 +48,8 @@ class Begun(msgspec.Struct, frozen=True):
 class Observer(Protocol):
     """Observes requests. An observer must be thread-safe, and may be shared by the clients of several clusters.
 
-    One that has a true attribute `only_changes` is not asked about requests that only read. One that has a method
-    `before_pause` is called between two attempts, and what that method raises ends the request.
+    An observer whose attribute `only_changes` is true is not called for read-only requests. If an observer has a method
+    `before_pause`, that method is called between two attempts, and an exception from the method ends the request.
     """
 
     def waits(self, about: About) -> bool:

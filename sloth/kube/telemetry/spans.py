@@ -25,8 +25,8 @@ def installed() -> bool:
 class Spans:
     """An observer that creates one span for each request, as a child of the caller's current span.
 
-    `provider` is a TracerProvider; without one, the program's own (`opentelemetry.trace.set_tracer_provider`).
-    Raises ModuleNotFoundError where OpenTelemetry is missing: ask `installed`.
+    `provider` is a TracerProvider; the default is the program's global provider (`opentelemetry.trace.set_tracer_provider`).
+    Raises ModuleNotFoundError if OpenTelemetry is not installed, so check `installed` first.
     """
 
     def __init__(self, provider: Any = None) -> None:

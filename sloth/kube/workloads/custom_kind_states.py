@@ -1,4 +1,4 @@
-"""Rules for widespread custom kinds that depart from the conventions."""
+"""Determines the state of objects of popular custom kinds whose status departs from the Kubernetes conventions."""
 
 from __future__ import annotations
 

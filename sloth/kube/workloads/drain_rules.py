@@ -30,9 +30,11 @@ def silent(text: str) -> None:
 class Rules:
     """The options for a drain. `seconds` limits the total wait, `grace` overrides the grace period, `labels` selects pods.
 
-    `every` is the pause between two looks, `again` the one before a refused eviction is asked for again. `budgets`, by
-    `namespace/name`, are given up for this once: pods that only they keep are deleted. Of a node that is `dead` nobody confirms
-    that its pods ended, so nobody waits for that. `command`, with the node behind it, is what a failure says to type.
+    `every` is the pause between two polls, and `again` is the pause before a refused eviction is retried. `budgets` names the
+    disruption budgets (`namespace/name`) that this drain overrides: pods that only those budgets protect are deleted.
+
+    A `dead` node cannot confirm that its pods have ended, so the drain does not wait for that confirmation. `command`, followed
+    by the node's name, is the hint that an error shows.
     """
 
     allow: Allow = field(default_factory=Allow)

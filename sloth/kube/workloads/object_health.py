@@ -43,8 +43,8 @@ def summarize_state(item: Map, now: datetime | None = None) -> Verdict:
 def read_state(item: Map, now: datetime | None = None) -> State:
     """Evaluate the health of an object of any kind, from the object alone.
 
-    With `now`, the last minutes count: a pod is sick between its crashes, too. Reports of health pass it.
-    Waits do not, or a restart at start-up would hold them for minutes.
+    With `now`, recent crashes count, so a pod is also unhealthy between crashes. Health reports pass `now`. Waits omit `now`,
+    because a restart at start-up would delay them for minutes.
     """
     rule = _RULES.get((text(item, "apiVersion").rpartition("/")[0], text(item, "kind")), judge_by_conventions)
     deleted = text(part(item, "metadata"), "deletionTimestamp")
@@ -193,7 +193,7 @@ def list_sidecars(pod: Map) -> list[str]:
 
 
 def find_blocking_init_container(pod: Map) -> str:
-    """The name of the init container that has started and holds up the pod, if there is one."""
+    """Return the name of the init container that has started and blocks the pod, or "" if there is none."""
     unfinished = [] if _is_condition_true(index_conditions(pod), "Initialized") else _list_unfinished_inits(pod)
     first = unfinished[0][1] if unfinished else {}
     return text(first, "name") if first.get("restartCount") or part(first, "state").keys() - {"waiting"} else ""

@@ -1,4 +1,4 @@
-"""The workload that a pod belongs to."""
+"""Finds the workload that a pod belongs to."""
 
 from __future__ import annotations
 
@@ -42,7 +42,10 @@ def find_workload(pod: Object) -> Key:
 
 
 def is_controlled_by(pod: Object, workload: Object) -> bool:
-    """Whether this workload runs the pod. Its selector cannot tell, because selectors may overlap. Needs no request."""
+    """Return whether the workload controls the pod, without an API request.
+
+    The workload's selector is not enough to decide this, because selectors may overlap.
+    """
     owner = controller(pod) or {}
     kind, name = text(owner, "kind"), text(owner, "name")
     if kind == "ReplicaSet" and workload["kind"] == "Deployment":

@@ -19,7 +19,7 @@ class Permission:
 
 @dataclass(frozen=True, slots=True)
 class Rights:
-    """A user's permissions. `incomplete` says why there may be more: not every authorizer can list what it allows."""
+    """A user's permissions. Some authorizers cannot list permissions; `incomplete` then says why the list may be partial."""
 
     rights: tuple[Permission, ...]
     incomplete: str = ""

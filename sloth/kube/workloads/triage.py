@@ -1,7 +1,7 @@
-"""Decides which pods of a node a drain evicts, which it leaves, and which it evicts only with explicit permission.
+"""Decides which pods a drain evicts, leaves on the node, or evicts only with explicit permission.
 
-The rules and their order are kubectl's (kubernetes.io, "Safely Drain a Node"; kubectl reference, `drain`), except that pods of
-DaemonSets are always left: their controller would put them back at once.
+The rules and their order are kubectl's (kubernetes.io, "Safely Drain a Node"; kubectl reference, `drain`), except that DaemonSet
+pods always stay, because their controller would recreate them at once.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Computes the CPU and memory usage of nodes and pods, and formats it as tables.
+"""Computes the CPU and memory usage of nodes and pods, and formats the usage as tables.
 
-The metrics API says it (metrics.k8s.io/v1beta1; kubernetes.io, "Resource metrics pipeline").
+The data comes from the metrics API (metrics.k8s.io/v1beta1; kubernetes.io, "Resource metrics pipeline").
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Users as the server sees them."""
+"""Parses and formats the identity of a user, as reported by the API server."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from sloth.kube.wire import Object
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """A user as the server sees it. `audiences` are those that a token is good for, of the ones that were asked about."""
+    """A user's identity, as reported by the API server. `audiences` lists the requested audiences that the token is valid for."""
 
     name: str
     groups: tuple[str, ...] = ()

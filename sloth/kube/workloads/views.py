@@ -158,7 +158,7 @@ class Secret(View):
     keys = Field(lambda item: sorted(part(item.raw, "data")), "Names of its values.")
 
     def value(self, key: str) -> Hidden | None:
-        """One value as text, None if there is none. Raises UnicodeDecodeError if it is binary."""
+        """Return the value of `key` as text, or None if the key is missing. Raises UnicodeDecodeError if the value is binary."""
         found = part(self.raw, "data").get(key)
         return None if found is None else Hidden(base64.b64decode(found).decode())
 

@@ -1,6 +1,7 @@
 """Parses and checks the conditions of `wait --for=…` in kubectl's syntax: a condition, a JSONPath, creation or deletion.
 
-Words: kubectl reference, `kubectl wait`. A condition that was said of an older generation does not count, as there.
+The syntax is from the kubectl reference, `kubectl wait`. As in kubectl, a condition that was reported for an older generation of
+the object is ignored.
 """
 
 from __future__ import annotations

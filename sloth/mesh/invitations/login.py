@@ -1,4 +1,4 @@
-"""How sloth logs in to a host that has used an invitation. Pure functions."""
+"""Finds the keys and the route with which sloth logs in to a host that has used an invitation. Pure functions."""
 
 from __future__ import annotations
 

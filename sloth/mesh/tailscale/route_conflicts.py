@@ -1,7 +1,7 @@
-"""Finds subnet routes of the tailnet that would cut a host off once it accepts them. Pure functions.
+"""Finds subnet routes of the tailnet that would disconnect a host that accepts them. Pure functions.
 
-On Linux, Tailscale's rules come before the main routing table, so its routes win even against more specific ones of the host:
-tailscale.com/docs/reference/troubleshooting/network-configuration/lan-traffic-overlapping-subnets, which also gives the remedy.
+On Linux, Tailscale's rules precede the main routing table, so Tailscale's routes override even more specific routes of the host.
+For the cause and the fix, see tailscale.com/docs/reference/troubleshooting/network-configuration/lan-traffic-overlapping-subnets.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ def report_dropped(count: int, topic: str, group: str, reason: str) -> None:
 
 
 class Backlog:
-    """A queue and its workers. Each message is handled, handed over, or reported as dropped."""
+    """An in-memory queue with its workers. Each message is handled, passed to another replica, or reported as dropped."""
 
     def __init__(self, subscription: Subscription) -> None:
         self._subscription = subscription

@@ -1,7 +1,8 @@
 """The NATS broker. `nats://HOST:4222` uses queue groups and delivers at most once; with `?jetstream=true`, at least once.
 
-The library's own reconnection is off. It gives up after some errors, accepts messages that it may never send, and does not
-create streams again on a server that came back empty. Here a lost connection is replaced, and everything is set up again.
+The library's automatic reconnection is disabled, because the library gives up after some errors, accepts messages that it may
+never send, and does not recreate streams on a server that restarted empty. Instead, this module replaces a lost connection and
+sets everything up again.
 """
 
 from __future__ import annotations

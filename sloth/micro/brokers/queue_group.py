@@ -1,4 +1,4 @@
-"""A subscription at NATS without JetStream. A replica that stops hands its waiting messages to another."""
+"""Subscribes to a NATS queue group without JetStream. A stopping replica passes its queued messages to another replica."""
 
 from __future__ import annotations
 

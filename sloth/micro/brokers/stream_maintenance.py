@@ -1,4 +1,7 @@
-"""Monitors and prunes the events that wait in JetStream. The server's own age limit would delete any event, and silently."""
+"""Monitors and prunes the events that wait in JetStream.
+
+The server's own age limit is unsuitable, because it would silently delete any event.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""JetStream's streams and consumers: where events wait, and where the failed ones are kept.
+"""Creates JetStream's streams and consumers, which store pending events and failed events.
 
-The stream keeps an event only while a consumer wants it. So two consumers that nobody reads hold events for handlers
-that have never run: `_unclaimed-TOPIC` until the topic has a handler, then `_late-TOPIC` for those that start after it.
+The stream keeps an event only while a consumer is interested in the event. Two placeholder consumers therefore hold events for
+handlers that have never run: `_unclaimed-TOPIC` until the topic has its first handler, then `_late-TOPIC` for handlers that start
+after the first handler.
 """
 
 from __future__ import annotations
@@ -144,7 +145,10 @@ async def prepare_topic(client: Client, topic: str, groups: Iterable[str]) -> No
 
 
 async def create_consumer(client: Client, group: str, topic: str, *, is_temporary: bool = False) -> api.ConsumerInfo:
-    """Create a handler's consumer, unless it exists. The handler counts the attempts: the server would give up silently."""
+    """Create a handler's consumer, unless the consumer exists.
+
+    The handler counts the delivery attempts itself, because the server would give up silently.
+    """
     streams = client.jetstream()
     name = build_consumer_name(group, topic)
     is_held = await hold_for_first_handler(client, topic)

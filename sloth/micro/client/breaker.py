@@ -9,9 +9,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Breaker:
-    """The circuit opens after `failures` failed calls in a row. Every `seconds` it is half-open: one call tries again.
+    """The settings of a circuit breaker. The circuit opens after `failures` consecutive failed calls.
 
-    A call whose caller left it less than `patience` seconds has not failed by timing out.
+    Every `seconds`, the circuit is half-open and allows one trial call. A timeout does not count as a failure if the caller gave
+    the call less than `patience` seconds.
     """
 
     failures: int = 5

@@ -1,7 +1,7 @@
 """The client's transport for HTTP/2, based on the library h2. All calls to an endpoint share one connection.
 
-httpx2 is built on h2 too, but cannot serve here. It drops an answer that comes before the request was sent to its end, as a 401
-or 413 does, and it fails the calls in flight when a server announces its shutdown.
+httpx2 also uses h2, but is unsuitable: httpx2 drops a response that arrives before the request is fully sent, such as a 401 or
+413, and fails the calls in flight when a server announces its shutdown.
 """
 
 from __future__ import annotations

@@ -53,9 +53,9 @@ def _create_method(action: Action, *, blocks: bool) -> Callable[..., Any]:
         return read_stream(self._methods[action.name], args, kwargs)
 
     def call_def(self: Any, /, *args: Any, **kwargs: Any) -> Any:
-        """Call a `def` route, blocking if in a handler's thread.
+        """Call a route that is declared with plain `def`. In a handler's thread, the call blocks.
 
-        The route's type promises the response itself, so no type checker asks for `run_async`.
+        The route's return type is the response itself, so a type checker would not report a missing `run_async`.
         """
         start = partial(call, self, *args, **kwargs)
         return run_async(start()) if is_in_handler_thread() else PendingCall(start, action.name)

@@ -1,7 +1,7 @@
-"""Encodes routes as annotations of a Service, and reads them back.
+"""Encodes routes as annotations of a Service, and decodes them.
 
-A gateway refuses a route with a field that it does not know, and older ones serve during a rollout. So owned prefixes and size
-limits have annotations of their own.
+A gateway rejects a route with an unknown field, and older gateways still serve during a rollout. Owned prefixes and size limits
+therefore have separate annotations.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Stores the gateway's cached responses. Envoy queries this cache after its guards (envoy/cache.lua).
 
-Envoy's own cache filters do not serve: they skip requests with `Authorization`, nothing invalidates them, and the one in
-memory has no bound.
+Envoy's own cache filters are unsuitable: they skip requests with `Authorization`, they cannot be invalidated, and the in-memory
+cache has no size limit.
 """
 
 from __future__ import annotations

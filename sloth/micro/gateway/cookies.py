@@ -1,7 +1,8 @@
 """Decides which project a login cookie belongs to. envoy/cookies.lua enforces the decision.
 
-A browser sends a cookie to every project on its host, and lets each of them set it, even from a subdomain.
-So one project keeps a name, and the cookies that others call so are stored under a name that ends with their project.
+A browser sends a cookie to every project on the cookie's host, and lets each project set the cookie, even from a subdomain.
+Therefore only one project owns a cookie name. Another project's cookie of that name is stored with the project's name as a
+suffix.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""One OpenAPI document of all accepted routes, and the page that shows it."""
+"""Merges all accepted routes into one OpenAPI document, and builds the documentation page that shows the document."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Exports the gateway's routes as objects of the Gateway API and of Envoy Gateway 1.9.
 
-What they cannot express is refused if it protects something, and else warned about.
+A setting that these objects cannot express causes an error if the setting protects something, and a warning otherwise.
 """
 
 from __future__ import annotations

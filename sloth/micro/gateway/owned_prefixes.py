@@ -1,4 +1,4 @@
-"""Expands an owned path prefix into routes, and finds the paths below the prefix that its app must not get."""
+"""Expands a path prefix that an app owns into routes, and finds the paths under the prefix that must not reach the app."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def expand_prefix(owned: Route, settings: GatewaySettings) -> Iterator[Route]:
 
 
 def find_closed_routes(owned: Route, served: Sequence[Route], unserved: Sequence[Route]) -> tuple[Route, ...]:
-    """Return the routes whose paths the owner does not get: those of other services, and internal or refused ones."""
+    """Return the routes that must not reach the prefix's owner: routes of other services, and internal or refused routes."""
     index = PathIndex[Route]()
     for route in (*unserved, *(each for each in served if each.service != owned.service)):
         if route.hosts == owned.hosts and not route.owns and not check_path(route.path.removeprefix(route.prefix)):

@@ -142,9 +142,9 @@ def _merge_versions(table: Table) -> Table:
 
 
 def _merge_identical_routes(routes: Iterable[Accepted]) -> list[Accepted]:
-    """Merge the routes that versions declare identically.
+    """Merge the routes that several versions of a service declare identically.
 
-    Of differing routes Envoy takes the first, which leads only to the pods of its version.
+    If the routes differ, Envoy uses the first route, which leads only to the pods of that route's version.
     """
     joined: dict[tuple[Route, ...], Accepted] = {}
     for each in routes:

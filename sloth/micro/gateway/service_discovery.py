@@ -1,4 +1,7 @@
-"""Reads route claims and endpoints from Kubernetes objects. Anyone who may edit a Service can write them, so none is trusted."""
+"""Reads declared routes and endpoints from Kubernetes objects.
+
+The data is untrusted, because anyone who may edit a Service can write it.
+"""
 
 from __future__ import annotations
 

@@ -36,10 +36,10 @@ def project_issuer(project: str, namespace: str, key: str) -> Jwt:
 
 
 def read_own_issuer(text: str) -> Jwt:
-    """Parse the issuer that a Service declares for itself. Raises ValueError.
+    """Parse the token issuer that a Service declares for itself. Raises ValueError.
 
-    Its keys are written anew, because one that Envoy rejects would stop the updates of everybody's routes.
-    An address in place of keys is refused: it would let a tenant send the gateway anywhere.
+    The keys are re-encoded, because a key that Envoy rejects would stop route updates for all services. A URL in place of the
+    keys is refused, because a tenant could then make the gateway connect to any address.
     """
     try:
         given = msgspec.json.decode(text, type=Jwt)

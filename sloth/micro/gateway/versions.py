@@ -1,6 +1,6 @@
-"""The versions of a service: its pods, grouped by the routes that they declare.
+"""Groups the pods of a service into versions, by the routes that each pod declares.
 
-The Service has a copy of the declaration, for older gateways and for the time when no pod is ready.
+The Service has a copy of the route declaration, for older gateways and for times when no pod is ready.
 """
 
 from __future__ import annotations

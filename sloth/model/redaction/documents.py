@@ -1,4 +1,7 @@
-"""Finds and hides secrets in specs, chart values and objects. Nothing marks them there, so position and format decide."""
+"""Finds and hides secrets in specs, chart values and Kubernetes objects.
+
+Such documents do not mark their secrets, so secrets are recognized by position and format.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Stores the values that autoscaled pools' host set-up refers to in the record: the autoscaler lacks the files and variables."""
+"""Saves in the state the values that the host set-up of autoscaled pools refers to.
+
+The autoscaler cannot read the user's files and environment variables.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Keeps notes on a host about each applied entry of the host set-up, and builds the steps that undo these entries.
+"""Keeps a note on the host for each applied entry of the host set-up, and builds the steps that undo these entries.
 
-Machines that sloth created have them too, because an entry can leave the spec. `files/host-setup.sh` describes the format.
+Machines that sloth created also have these notes, because an entry can be removed from the spec. `files/host-setup.sh` describes
+the format.
 """
 
 from __future__ import annotations

@@ -231,7 +231,7 @@ def add_addons(
 def apply_addons(
     options: Options, names: Sequence[str], *, yes: bool = False, lose_volumes: bool = False, edit: Edit | None = None
 ) -> Outcome:
-    """Install or update addons, as the spec has them after `edit`. Raises SlothError."""
+    """Install or update the named addons from the spec, including the changes in `edit`. Raises SlothError."""
     loaded = load_with_addons(options, names, edit.loaded if edit else None)
     return apply_spec_addons(options, loaded, names, yes=yes, lose_volumes=lose_volumes, edit=edit)
 

@@ -1,4 +1,7 @@
-"""Parses the arguments and builds the result of `sloth app deploy`, whether it runs with the state or with a credential."""
+"""Parses the arguments and builds the result of `sloth app deploy`.
+
+Deploys that use the cluster's state and deploys that use only a credential share this code.
+"""
 
 from __future__ import annotations
 

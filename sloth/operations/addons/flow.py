@@ -82,7 +82,7 @@ def rollback_phases(tools: Tools, spec: AddonSpec, target: Target, *, secrets: b
 def removal_preview_phases(
     tools: Tools, name: str, kinds: Collection[str], report: Callable[[RemovalPreview], None], *, hooks: bool
 ) -> list[Phase]:
-    """Return the phases that find which hooks a removal runs and what it destroys and keeps. They change nothing."""
+    """Return read-only phases that find the hooks an addon's removal would run, and the objects it would delete or keep."""
     return [*api_phases(tools, checked=True), DescribeRemoval(name, kinds, hooks, report)]
 
 

@@ -71,10 +71,10 @@ class _ApiCallPhase:
 def deploy_only_image(
     options: Options, loaded: Loaded, entry: AddonSpec, image: str, *, yes: bool, lose_volumes: bool
 ) -> tuple[str, dict[str, Any] | None]:
-    """Deploy the image unless the checkout has a newer edit of the entry. Raises SlothError, ManyErrors.
+    """Deploy only the image, unless the local spec has a newer edit of the application's entry.
 
-    Returns the image, which defaults to the one that runs, and the command's data. The data is None if nothing was deployed,
-    so that the caller must apply the whole entry.
+    Returns the image, which defaults to the running image, and the command's result data. The data is None if nothing was
+    deployed; the caller must then apply the whole entry. Raises SlothError, ManyErrors.
     """
     app, name = Application.from_entry(entry), entry.name
     with run_context(options, with_entry(loaded, entry), DEPLOY, lock=False) as context:
@@ -225,7 +225,10 @@ def _prepare_versions(change: ImageChange, revisions: Revisions, client: Client,
 
 
 def _save_deployed_image(options: Options, loaded: Loaded, name: str, image: str, written: str) -> None:
-    """Save the image for a rebuilt cluster. If the cluster is locked, the next `sloth up` saves it."""
+    """Save the deployed image in the state, for use if the cluster is rebuilt.
+
+    If the cluster is locked, the next `sloth up` saves the image.
+    """
     with suppress(SlothError), run_context(options, loaded, DEPLOY, quiet=True) as context:
         record = context.record.with_deploy(name, DeployedImage(image=image, written=written))
         context.save(replace(record, addons={**record.addons, name: parse_image_version(image)}))

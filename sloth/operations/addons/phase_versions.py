@@ -1,4 +1,4 @@
-"""Phases: list an addon's revisions, and go back to one."""
+"""Phases: list an addon's revisions, and roll the addon back to an earlier revision."""
 
 from __future__ import annotations
 

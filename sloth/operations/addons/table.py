@@ -1,4 +1,4 @@
-"""Output of `sloth addons`. The input is the data of `--output json`."""
+"""Prints the results of `sloth addons` as text, from the same data that `--output json` prints."""
 
 from __future__ import annotations
 

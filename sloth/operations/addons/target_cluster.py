@@ -43,9 +43,9 @@ def with_consent(cluster: Cluster, options: Options, *, yes: bool, lose_volumes:
 
 
 def load_with_addons(options: Options, names: Sequence[str], edited: Loaded | None = None) -> Loaded:
-    """Return the spec that the nodes have, but with the addons of the spec file. Raises UsageError, ConfigError.
+    """Return the spec that was last applied to the nodes, with the addons replaced by the spec file's addons.
 
-    So nothing else that changed in the file is applied with them.
+    Other changes in the spec file are therefore not applied along with the addons. Raises UsageError, ConfigError.
     """
     from sloth.addon_manager.definition import is_in_catalogue
     from sloth.config.load import load_recorded_spec

@@ -157,8 +157,8 @@ def roll_back(
 ) -> Outcome:
     """Roll an addon back to revision `to`, or to the previous revision. Raises SlothError.
 
-    `keeps_image`: an application keeps that revision's image, as it does anyway if its image is from `sloth app`.
-    `secrets`: its secret variables return to the values of that revision.
+    With `keeps_image`, an application keeps the image of that revision. An application whose image comes from `sloth app` always
+    does so. With `secrets`, the application's secret variables return to the values of that revision.
     """
     loaded = load_with_addons(options, [name])
     addon_spec = _find_addon_spec(loaded, name)

@@ -1,4 +1,4 @@
-"""Prepares the autoscaler to work from the spec and pins of the last `sloth up`, never from a file that is being edited."""
+"""Prepares the autoscaler to use the spec and pinned versions of the last `sloth up`, never a file being edited."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""What a new node of a pool would look like. cluster-autoscaler needs it for a pool that has no node to copy."""
+"""Builds a template that describes a new node of a pool.
+
+cluster-autoscaler needs the template for a pool that has no existing node to copy.
+"""
 
 from __future__ import annotations
 
@@ -48,9 +51,9 @@ def build_node_template(
 def _choose_size_and_labels(
     cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None
 ) -> tuple[Size, dict[str, str]]:
-    """Return the pool's first size, preferring an available size, and the labels that are certain.
+    """Return the pool's first size, preferring an available size, and the labels that every new node will have.
 
-    A zone is labelled only if the pool has just one.
+    The zone labels are included only if the pool has exactly one zone.
     """
     locations = cloud.choices(spec, pool, "location")
     zones = cloud.kubernetes.get("locationLabels", "").split()

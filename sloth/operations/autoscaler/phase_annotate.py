@@ -1,4 +1,7 @@
-"""Tells cluster-autoscaler which nodes must stay, because it evicts a node's pods before it asks sloth to delete the node."""
+"""Annotates the nodes that cluster-autoscaler must not remove.
+
+The annotation is needed because cluster-autoscaler evicts a node's pods before asking sloth to delete the node.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Phases that inspect the cluster. An unreachable node stops nothing, because nodes are needed most when others have failed."""
+"""Phases that inspect the cluster before scaling.
+
+An unreachable node does not stop scaling, because new nodes are needed most when other nodes have failed.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phases that announce new nodes to the existing nodes, which get only peers and labels."""
+"""Phases that announce new nodes to the existing nodes. On existing nodes, only mesh peers and labels are updated."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Phase: keep a node that has volumes or deletion protection, which cluster-autoscaler ignores because it checks only pods."""
+"""Phase: prevent the removal of a node that has volumes or deletion protection.
+
+cluster-autoscaler checks only pods, and so ignores volumes and deletion protection.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Tracks the pools as cluster-autoscaler sees them: the nodes in the state, and the requests that are not in the state yet.
+"""Tracks each pool for cluster-autoscaler: the nodes in the state, and the scaling requests not yet in the state.
 
-Calls must be answered within seconds, and a run takes minutes. So they only change this ledger, and the worker carries it out.
+gRPC calls need a response within seconds, but a scaling run takes minutes. The calls therefore only update this ledger, and the
+background worker performs the requested changes.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class State(IntEnum):
 
 @dataclass(eq=False)
 class Instance:
-    """A node, or a request for one. A failed request stays until cluster-autoscaler has seen and deleted it."""
+    """A node, or a request for a node. A failed request stays until cluster-autoscaler has seen and deleted the request."""
 
     pool: str
     id: str  # the node's providerID once it has registered; until then one that is never used again

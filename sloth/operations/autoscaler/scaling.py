@@ -1,4 +1,4 @@
-"""Performs one scaling run under the cluster's lock, by turning the ledger into requests for `change_nodes`."""
+"""Performs one scaling run under the cluster's lock, by passing the ledger's pending requests to `change_nodes`."""
 
 from __future__ import annotations
 
@@ -119,7 +119,10 @@ class Scaling:
             self._abandon_requests(requests, unfinished, self.errors[before])
 
     def _lease(self, pool: str, requests: Sequence[Instance]) -> list[Lease]:
-        """Return a lease for each new request. Nodes that could not be removed count, because they cost money."""
+        """Return an address allocation for each newly requested node.
+
+        Nodes that could not be removed count toward the pool's maximum, because those nodes still cost money.
+        """
         spec, record = self.context.loaded.spec, self.context.record
         have = [lease.name for lease in record.leases if lease.pool == pool]
         unnamed = [one for one in requests if not one.name and one.state == State.CREATING]

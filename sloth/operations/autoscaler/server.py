@@ -1,4 +1,4 @@
-"""The gRPC server. It accepts only the client certificate that the addon has."""
+"""Runs the autoscaler's gRPC server, which accepts only the client certificate of the cluster-autoscaler addon."""
 
 from __future__ import annotations
 

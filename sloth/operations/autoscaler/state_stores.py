@@ -35,9 +35,10 @@ class Store:
 
 
 class NodeStore(Store):
-    """A store in memory that is recreated between runs whenever the node's state replica or secrets have changed.
+    """An in-memory state store that is recreated between runs whenever the node's state replica or secrets have changed.
 
-    So it cannot diverge from that copy. While the copy stays as it is, the store keeps what a run has fetched from other nodes.
+    The store therefore cannot diverge from the state replica. While the replica is unchanged, the store keeps the data that a run
+    has fetched from other nodes.
     """
 
     def __init__(self, options: Options, name: str, *, copies: Path, secrets: Path, folder: Path) -> None:

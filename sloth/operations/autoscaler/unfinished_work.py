@@ -1,4 +1,4 @@
-"""Decides whether scaling must wait for an operator's unfinished work."""
+"""Decides whether scaling must wait because an administrator's operation on the cluster is unfinished."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ AUTOSCALE = Command(
 
 
 def require_no_unfinished_work(spec: ClusterSpec, record: Record) -> None:
-    """Raise StateError if scaling could delete a node before its successor is Ready, or undo what a run has applied."""
+    """Raise StateError if scaling could delete a node before its replacement is Ready, or undo another run's changes."""
     try:
         refuse_if_blocked(spec, record, STRICT)  # a node that joins meanwhile would be left behind
     except SlothError as error:

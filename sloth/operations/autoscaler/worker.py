@@ -91,7 +91,10 @@ class Worker:
                 self.ledger.note_failure([one.pool for one in self.ledger.wanted()], error)
 
     def stand_by(self) -> None:
-        """Forget all requests that are not in the state. cluster-autoscaler repeats them to the server that it now calls."""
+        """Forget all scaling requests that are not in the state.
+
+        cluster-autoscaler sends these requests again to the server that is now active.
+        """
         with self.ledger.lock:
             self.ledger.instances = []
             self.ledger.follow(self.ledger.spec, self.ledger.record)

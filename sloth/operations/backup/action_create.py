@@ -117,7 +117,10 @@ def _list_warnings(context: RunContext, row: Row, losses: Sequence[str]) -> list
 
 
 def _store(context: RunContext, location: BackupLocation, wanted: BackupVolumesSpec | None, flags: VolumeFlags) -> StoredBackup:
-    """Store a snapshot with the wanted volumes. A cluster without volumes needs no job, and so no packages on its nodes."""
+    """Store an etcd snapshot together with backups of the selected volumes.
+
+    A cluster without volumes needs no backup job, and therefore no additional packages on the nodes.
+    """
     if wanted and (flags.has_own_selection or list_required_claims(wanted)):
         return store_with_volumes(context, location, wanted, flags)
     search, made = FindVolumes(context.tools.distribution), CreatedBackup()

@@ -134,7 +134,10 @@ def carry_out(
     *,
     acknowledge: bool = False,
 ) -> None:
-    """Delete the backups that the plan drops. They leave the inventory first, so an interrupted run does not report them lost."""
+    """Delete the backups that the pruning plan does not keep.
+
+    The backups are removed from the inventory first, so that they are not reported as lost if the run is interrupted.
+    """
     is_needed = plan.going or (acknowledge and (inventory.find_vanished() or inventory.describe_loss()))
     with nullcontext() if is_needed else suppress(StateError):  # a key that may only read can find nothing to do
         inventory.renew(rows, plan.going, acknowledge=acknowledge)

@@ -16,7 +16,7 @@ from sloth.runtime.spec import load_selected_spec, state_of
 
 
 def show_backup(options: Options, name: str) -> Outcome:
-    """Describe the backup with that name, or the newest, in whatever state it is. Raises SlothError."""
+    """Describe the named backup, or the newest backup, regardless of the backup's status. Raises SlothError."""
     loaded = load_selected_spec(options)
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)

@@ -31,7 +31,7 @@ _DAMAGE_CODES = ("backup/damaged", "backup/not-the-same")  # other failures say 
 
 
 def verify_backup(options: Options, name: str) -> Outcome:
-    """Verify every file of one backup, and remember the result beside it. Raises SlothError, ManyErrors."""
+    """Verify every file of one backup, and store the result next to the backup. Raises SlothError, ManyErrors."""
     loaded = load_selected_spec(options)
     location = open_location(options, loaded)
     with run_context(options, loaded, READ_BACKUP) as context, log_as_one_run(context):

@@ -1,4 +1,4 @@
-"""Brings the nodes in line with the spec after data and members are restored, and records which parts were applied."""
+"""Applies the spec to the nodes after the data and the etcd members are restored, and records the applied parts."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ class AlignmentResult:
     failure: SlothError | ManyErrors | None
 
     def with_errors(self, errors: Sequence[SlothError]) -> AlignmentResult:
-        """Add later errors. The command then still reports what it has restored, and fails with the first error."""
+        """Return a copy of the result with errors that occurred later.
+
+        The command still reports the restored data, and then fails with the first error.
+        """
         notes = [*self.notes, *(error.summary for error in errors)]
         return replace(self, notes=notes, failure=self.failure or next(iter(errors), None))
 

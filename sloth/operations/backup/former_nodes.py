@@ -27,9 +27,9 @@ def describe_former_nodes(cluster: Cluster) -> list[str]:
 
 @dataclass
 class ForgetLostNodes:
-    """A phase that drops former nodes from the state if nothing is left of them.
+    """A phase that removes a node from the state if the spec omits the node and none of the node's resources remain.
 
-    Other former nodes wait for `up`, which asks before it deletes data.
+    Other omitted nodes are left for `sloth up`, which asks before deleting data.
     """
 
     login_for: LoginFor
@@ -38,7 +38,7 @@ class ForgetLostNodes:
     title: str = "Forget lost nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Forget the lost nodes. If in doubt, keep a node, because its cloud may be what has failed."""
+        """Remove the lost nodes from the state. If in doubt, keep a node, because the node's cloud itself may have failed."""
         lost = []
         for lease in cluster.plan.remove:
             try:
@@ -60,7 +60,7 @@ class ForgetLostNodes:
         return cluster
 
     def _describe_leftovers(self, lease: Lease, cluster: Cluster) -> Generator[PhaseRequest, Any, str]:
-        """Say what is left of a node; "" if nothing. Raises SlothError."""
+        """Describe the remaining resources of a node, or return "" if none remain. Raises SlothError."""
         if lease.ordinal:
             machines = yield SurveyMachines(provider=lease.provider, complete=True)
             if any(machine.name == lease.name for machine in machines):

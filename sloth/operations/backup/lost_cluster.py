@@ -48,7 +48,7 @@ def load_spec_from_newest_state(options: Options, loaded: Loaded, backup: str, *
 
 
 def check_protection(options: Options, loaded: Loaded, source: str) -> None:
-    """Raise UsageError for a protected cluster, unless it has no data left to protect, or this restore has begun."""
+    """Raise UsageError if the cluster is protected, unless the cluster has no data left or this restore has begun."""
     try:
         enforce_protection(options, loaded, "its data cannot be replaced")
     except UsageError as refusal:

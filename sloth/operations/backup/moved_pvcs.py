@@ -68,9 +68,9 @@ def describe_data_reverts(live: Loss, manifest: Manifest | None, cluster: Cluste
 
 
 def has_data_moved(old: Volume, live: Volume, cluster: Cluster) -> bool:
-    """Tell whether the data of the backup's volume lives on in another folder, on a node that stays.
+    """Return whether the data of the backup's volume is now in another directory, on a node that stays in the cluster.
 
-    A volume that began empty does not continue it: the restore may be meant to undo just that.
+    A volume that was created empty does not count as the same data, because the restore may be meant to undo exactly that loss.
     """
     is_same_data = old.claim == live.claim and (old.name == live.name or live.continues)
     stays = any(lease.name == live.nodes[0] for lease in cluster.plan.leases)

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class RecordRestoredAddons:
-    """A phase that adds the restored addons to the state, so that `plan` names them and `sloth addons remove` knows them."""
+    """A phase that adds the restored addons to the state, so that `sloth plan` and `sloth addons remove` find the addons."""
 
     title: str = "Find restored addons"
 
@@ -69,7 +69,7 @@ class CompareRestoredAddons:
 
 
 def mark_addons_rolled_back(cluster: Cluster, record: Record) -> Record:
-    """Count the addons as rolled back, so that no repair and no work on nodes applies the spec to them."""
+    """Mark the addons as rolled back, so that repairs and node operations do not apply the spec to the addons."""
     for each in chosen(cluster.spec, cluster.version, strict=False):
         record = record.with_rollback(each.name)
     return record

@@ -31,14 +31,14 @@ class CreatedBackup:
 
 @dataclass(frozen=True)
 class MakeBackup:
-    """Create a backup on a working control-plane node. The caller must store it."""
+    """Create a backup on a working control-plane node. The caller must store the backup."""
 
     distribution: Distribution
     made: CreatedBackup = field(default_factory=CreatedBackup)
     title: str = "Back up the control plane"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Install the program, run it, and read its result."""
+        """Install and run the backup program on the node, and read the program's result."""
         server = require_working_server(cluster)
         answers = yield Each(title=self.title, scripts={server.name: self._script(server, cluster)})
         self.made.node = server.name

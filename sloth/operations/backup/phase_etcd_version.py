@@ -1,4 +1,4 @@
-"""Phases: make sure that no older etcd opens a snapshot, or a survivor's data."""
+"""Phases: ensure that a restore never opens a snapshot, or a surviving node's data, with an older etcd version."""
 
 from __future__ import annotations
 
@@ -54,7 +54,10 @@ class ChooseEtcdVersion:
         return (yield from fetch_etcd(cluster, {cluster.version: etcd}))
 
     def _choose_release(self, cluster: Cluster, written_by: str) -> PhaseRun:
-        """Give control planes the target of an unfinished upgrade if its etcd has written the snapshot, or a node's data."""
+        """Use an unfinished upgrade's target version for the control-plane nodes if the data needs that version's etcd.
+
+        This is the case if the target version's etcd has written the snapshot or a node's data.
+        """
         target = str(cluster.record.upgrade.get("to", ""))
         if target and get_required_etcd_version(self.distribution.needs(target)):
             old, new = self._get_bundled_etcd(cluster.version), self._get_bundled_etcd(target)

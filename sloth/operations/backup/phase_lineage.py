@@ -1,4 +1,7 @@
-"""Phases: start the lineage of a restore, so that what former nodes upload later does not count as the newest backup."""
+"""Phases: start a new lineage, or line of backups, at a restore.
+
+A backup that a node from before the restore uploads later then does not count as the newest backup.
+"""
 
 from __future__ import annotations
 
@@ -71,7 +74,10 @@ class BeginLineage:
 
 @contextmanager
 def recording_lineage(context: RunContext, location: BackupLocation, request: UnfinishedRestore) -> Iterator[BeginLineage]:
-    """Yield the phase for a restore, and publish its lineage afterwards, also if a later phase fails. Raises SlothError."""
+    """Yield the phase that starts a restore's lineage, and publish the lineage afterwards, even if a later phase fails.
+
+    Raises SlothError.
+    """
     record = context.record
     backups: list[Manifest] | None
     try:

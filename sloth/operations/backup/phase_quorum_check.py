@@ -18,7 +18,10 @@ from sloth.model.phase import Each, PhaseRequest, PhaseRun
 
 @dataclass(frozen=True)
 class CheckSurvivorQuorum:
-    """A phase that reports etcd's quorum, and what is unreadable. It asks only the survivor, because the others are lost."""
+    """A phase that reports etcd's quorum and any unreadable data.
+
+    The phase queries only the surviving node, because the other control-plane nodes are lost.
+    """
 
     distribution: Distribution
     name: str  # of the node

@@ -1,8 +1,8 @@
 """Phases: restore a backup, or continue with one surviving control-plane node.
 
-All control planes are stopped and their data is moved aside; then one node gets the data alone and records it in a note. Until
-that note exists, the next run starts over; afterwards the others join as new members. So the same command completes an
-interrupted run. After a failure, `phase_roll_back` returns to the old data.
+All control-plane nodes are stopped and their data is moved aside. Then a single node receives the data and writes a marker. Until
+the marker exists, the next run starts over; afterwards the other nodes join as new etcd members. The same command therefore
+completes an interrupted run. After a failure, `phase_roll_back` returns to the old data.
 """
 
 from __future__ import annotations
@@ -206,9 +206,8 @@ class FinishRestore:
 def without_pending_change(record: Record, holder: str = "") -> Record:
     """Return the state without the pending change.
 
-    The spec alone then decides about the nodes that were to be removed or replaced.
-
-    `holder` is the node that has the restored data. Its removal is given up too, as after an interrupted move.
+    The spec alone then decides about the nodes that were to be removed or replaced. `holder` is the node that has the restored
+    data. A pending removal of that node, as after an interrupted move, is also cancelled.
     """
     if record.goal is None:
         return record

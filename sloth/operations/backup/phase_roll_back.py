@@ -63,7 +63,7 @@ class KeepRestored:
 
 @dataclass
 class RollBack:
-    """Put the old data back on all nodes, then start it. The old and the restored etcd never run at the same time."""
+    """Put the old data back on all nodes, then start etcd. The old and the restored etcd never run at the same time."""
 
     distribution: RollsBack
     notes: list[str] = field(default_factory=list)  # for the user
@@ -144,7 +144,7 @@ class RollBack:
 def _try_on_nodes(
     title: str, steps: Mapping[str, Step], required: Sequence[str] = ()
 ) -> Generator[PhaseRequest, Any, dict[str, Exception]]:
-    """Run a step on each node and return the failures. Those of `required` nodes are raised."""
+    """Run a step on each node and return the failures. A failure on a `required` node is raised instead."""
     answers = yield Each(title=title, scripts={name: run_step(step) for name, step in steps.items()}, gather=True)
     failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
     raise_all(title, [failure for name, failure in failures.items() if name in required or not _is_node_failure(failure)])

@@ -10,9 +10,10 @@ _COLUMNS = "'{range .items[*]}{.metadata.name}={.spec.podCIDR} {end}'"
 
 
 def delete_nodes_with_old_cidr(kubectl: str, server: str, cluster: Cluster) -> Script[None]:
-    """Delete the Nodes with another pod CIDR, which is immutable. They register again when they rejoin.
+    """Delete the restored Node objects whose immutable pod CIDR is outdated. The nodes register again when they rejoin.
 
-    The distribution has done that for the restored `server`, whose deletion may remove the only member of etcd.
+    The restored `server` is skipped: the distribution has already handled that Node, whose deletion may remove the only etcd
+    member.
     """
     read = Ask(title="read the restored pod CIDRs", run=f"{kubectl} get nodes -o jsonpath={_COLUMNS}", retry=_RETRY)
     listed = yield from run_step(read)

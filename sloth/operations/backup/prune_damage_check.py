@@ -1,4 +1,7 @@
-"""Checks the files that `prune` relies on for damage: volume backups on a node if one can fetch them, other files locally."""
+"""Checks the backup files that `sloth backup prune` relies on for damage.
+
+Volume backups are checked on a node if a node can fetch them. Other files are checked locally.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Prunes without a user, for timers and pipelines. It stops at every problem of which `sloth backup prune` only warns."""
+"""Prunes backups from timers and pipelines. Every warning of `sloth backup prune` stops an unattended run."""
 
 from __future__ import annotations
 

@@ -70,9 +70,9 @@ class ClaimPaths:
 
 
 def list_claim_paths(expected: Sequence[VolumeCopy], copies: Sequence[VolumeCopy]) -> list[ClaimPaths]:
-    """List the possible paths of each PVC.
+    """List the possible directories of each PVC.
 
-    The restore uses the `expected` volume backups; `copies` are those of all backups, newest first.
+    `expected` holds the volume backups that the restore uses. `copies` holds the volume backups of all backups, newest first.
     """
     trails = []
     for claim, copy in {each.claim: each for each in (*copies, *expected) if each.claim}.items():

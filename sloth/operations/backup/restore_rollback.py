@@ -18,7 +18,10 @@ from sloth.runtime.context import RunContext
 
 @contextmanager
 def rolled_back_on_failure(context: RunContext, request: UnfinishedRestore) -> Iterator[None]:
-    """Put the old data back if the block fails. Its errors keep their codes; Ctrl-C leaves the restore to be continued."""
+    """Roll back to the old data if the `with` block fails. The block's errors keep their codes.
+
+    Ctrl-C causes no rollback, so that the restore can be continued.
+    """
     command = f"sloth backup restore {'--survivor ' if request.survivor else ''}{request.name}"
     earlier = get_rollback_point(context.record)
     try:

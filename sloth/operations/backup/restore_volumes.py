@@ -123,9 +123,10 @@ class RestoreVolumes:
         return replace(self._all_backups.until(self.manifest.name), follows_logs=self.follows_logs)
 
     def _list_expected_backups(self) -> list[VolumeCopy]:
-        """List a volume backup for each volume that the snapshot is likely to have. The snapshot itself cannot be read yet.
+        """List a volume backup for each volume that the snapshot probably contains. The snapshot itself cannot be read yet.
 
-        These are the volumes of the backups back to the newest one that was to have all, with those that it missed.
+        The volumes come from all backups back to the newest backup that was meant to include every volume. Volumes that this
+        backup missed are also included.
         """
         copies: dict[str, VolumeCopy] = {}
         missed: set[str] | None = None
@@ -258,7 +259,10 @@ class RestoreVolumes:
             self.refilled.append(copy)
 
     def _ignore_former_directories(self, views: Sequence[VolumeView]) -> None:
-        """Ignore directories that their PVC has left since the backup: the PVC's current directory may still lack its data."""
+        """Ignore the directories from which a PVC has moved since the backup.
+
+        The PVC's current directory may still lack the data.
+        """
         homes = {view.volume.id: (view.volume.nodes[0], view.volume.path) for view in views if view.volume.can_be_backed_up}
 
         def is_home(claim: str, node: str, path: str) -> bool:

@@ -1,4 +1,4 @@
-"""Tables of `sloth backup`. Their input is the data of `--output json`."""
+"""Prints the results of `sloth backup` as tables, from the same data that `--output json` prints."""
 
 from __future__ import annotations
 

@@ -93,7 +93,7 @@ def open_backup(context: RunContext, location: BackupLocation, manifest: Manifes
 
 
 def read_secret_keys(backup: DecryptedBackup, distribution: Distribution) -> Encryption | None:
-    """Keys of the Secrets in a decrypted backup, if it contains a file with them. Raises KubernetesError."""
+    """Return the Secrets' encryption keys from a decrypted backup, if the backup has a key file. Raises KubernetesError."""
     if not isinstance(distribution, KeepsSecretKeys):
         return None
     path = distribution.encryption_file().lstrip("/")
@@ -114,7 +114,7 @@ def read_secret_keys(backup: DecryptedBackup, distribution: Distribution) -> Enc
 
 @dataclass(frozen=True)
 class _SingleManifestStorage:
-    """Storage with a single manifest: that of a new backup on a node."""
+    """A storage that holds only the manifest of a new backup on a node."""
 
     name: str
     text: bytes

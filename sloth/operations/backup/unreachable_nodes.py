@@ -1,4 +1,7 @@
-"""Decides whether a restore may skip unreachable nodes, and records what they miss. docs/decisions/0063-returning-nodes.md"""
+"""Decides whether a restore may skip unreachable nodes, and records that the skipped nodes missed the restore.
+
+See docs/decisions/0063-returning-nodes.md.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,10 @@ _TITLE = "nodes are unreachable"
 
 
 def exclude_unreachable_nodes(request: UnfinishedRestore, cluster: Cluster) -> PhaseRun:
-    """Return the cluster with which the restore continues. Raises the unreachable nodes' errors if continuing is not safe.
+    """Return the cluster with which the restore continues. Raises the unreachable nodes' errors if continuing is unsafe.
 
-    Silent control-plane nodes leave it, and so leave the mesh, the balancers, the DNS record and the virtual IP.
+    Unreachable control-plane nodes are removed from the cluster, and so from the mesh, the load balancers, the DNS record and the
+    virtual IP.
     """
     if not cluster.silent:
         return cluster

@@ -55,7 +55,7 @@ ROTATION_GATES = {
 
 
 def check_certificates(options: Options) -> Outcome:
-    """List all certificates. The exit code is that of the severity. Raises SlothError."""
+    """List all certificates. The exit code reflects the severity of the findings. Raises SlothError."""
     from sloth.operations.certificates.table import print_certificates
 
     with run_context(options, load_selected_spec(options), _CERTS, lock=False) as context:
@@ -76,7 +76,7 @@ def check_certificates(options: Options) -> Outcome:
 
 
 def rotate_keys(options: Options, what: list[str], *, yes: bool) -> Outcome:
-    """Rotate the one kind of key in `what`, or the certificates. Raises SlothError."""
+    """Rotate the single kind of key named in `what`, or the certificates if `what` is empty. Raises SlothError."""
     if len(what) > 1:
         raise UsageError(
             "usage/not-together", f"--{' and --'.join(what)} cannot be combined", hint=f"sloth certs rotate --{what[0]}"

@@ -47,7 +47,10 @@ def create_cross_signed_ca(name: str, old: str, old_key: Secret) -> Authority:
 
 
 def create_service_account_key() -> Secret:
-    """Return a private key as PEM. It is RSA, as by kubeadm's default, because verifiers outside the cluster expect RS256."""
+    """Generate a private key for service account tokens, as PEM.
+
+    The key is RSA, like kubeadm's default, because verifiers outside the cluster expect RS256.
+    """
     from cryptography.hazmat.primitives.asymmetric import rsa
 
     return _encode_private_key(rsa.generate_private_key(public_exponent=65537, key_size=2048))

@@ -1,4 +1,7 @@
-"""Reports whom new keys lock out: clients, linked clusters and invited hosts know the cluster by its public keys."""
+"""Reports the clients, linked clusters and invited hosts that lose access after a key rotation.
+
+These peers identify the cluster by its public keys.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Phase: give a control plane time to come back, because an interrupted rotation may have just stopped it."""
+"""Phase: wait for the control plane to respond, because an interrupted rotation may have just stopped a node."""
 
 from __future__ import annotations
 

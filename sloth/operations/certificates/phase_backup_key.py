@@ -17,9 +17,9 @@ from sloth.phases.backup.key import update_keys
 
 @dataclass(frozen=True)
 class RotateBackupKey:
-    """Save a new key beside the old ones, then give it to the nodes.
+    """Save a new backup key next to the old keys, then send the new key to the nodes.
 
-    Every run makes another key: that of an interrupted run may be the one that has leaked.
+    Every run generates a new key, because the key of an interrupted run may be the leaked key.
     """
 
     distribution: Distribution
@@ -27,10 +27,10 @@ class RotateBackupKey:
     title: str = "Replace the backup key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Rotate the key.
+        """Rotate the backup key.
 
-        Until a node has the key, it counts as having missed it, so `status` shows an interruption, and `up` completes the
-        rotation.
+        A node counts as having missed the rotation until the node has the new key. `sloth status` therefore shows an
+        interruption, and `sloth up` completes the rotation.
         """
         require_backups(self.distribution)
         trusted: set[str] = set()

@@ -1,7 +1,7 @@
 """Phase: replace the join tokens that are stored on every node. The state gets the new tokens before any node does.
 
-Servers apply them one after the other, under the quorum guard. Every node must answer, because one with an old token could not
-rejoin.
+Control-plane nodes apply the new tokens one at a time, under the quorum guard. Every node must be reachable, because a node with
+an old token could not rejoin.
 """
 
 from __future__ import annotations

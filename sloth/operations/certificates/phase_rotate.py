@@ -32,7 +32,7 @@ from sloth.phases.ssh_key import (
 
 @dataclass(frozen=True)
 class RevokeTokens:
-    """Revoke all existing join tokens; sloth creates a new one for each run that needs it."""
+    """Revoke all existing join tokens. sloth creates a new token for each run that needs a token."""
 
     distribution: Distribution
     title: str = "Revoke join tokens"
@@ -54,10 +54,10 @@ class RevokeTokens:
 
 @dataclass(frozen=True)
 class RotateMeshKey:
-    """Replace one node's WireGuard key and the preshared keys of its pairs. Only that node's connections pause, briefly.
+    """Replace one node's WireGuard key and the preshared keys for its peers. Only that node's connections pause briefly.
 
-    The node generates the key; then the mesh phase distributes the public key and tests every pair. After an interruption, the
-    same phase of the next `up` completes it, because it reads the keys from the nodes.
+    The node generates the key; then the mesh phase distributes the public key and tests every pair of nodes. After an
+    interruption, the mesh phase of the next `sloth up` completes the rotation, because that phase reads the keys from the nodes.
     """
 
     name: str
@@ -116,7 +116,10 @@ class RotateSshKey:
 
 
 def _refuse_unsupported_clouds(record: Record) -> None:
-    """Refuse a plugin that does not say how its key changes: every later `up` might want to replace its servers."""
+    """Refuse the rotation if a cloud's plugin does not declare how the SSH key is changed.
+
+    Otherwise every later `sloth up` might try to replace that cloud's machines.
+    """
     clouds = list_clouds_without_rotation(record.leases)
     if clouds:
         raise UsageError(

@@ -1,7 +1,7 @@
-"""Phase: replace the certificate authorities in stages. Each stage is recorded before a node applies it.
+"""Phase: replace the CAs in stages. Each stage is recorded before a node applies the stage.
 
-Control planes apply a stage one after the other, under the quorum guard. Every node must answer: one that does not learn to trust
-the new authorities would be locked out when the old ones are removed.
+Control-plane nodes apply a stage one at a time, under the quorum guard. Every node must be reachable, because a node that does
+not trust the new CAs would be locked out when the old CAs are removed.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Phase: replace the key that signs the tokens of service accounts, so that all older tokens are refused.
+"""Phase: replace the key that signs the tokens of service accounts, so that all older tokens are rejected.
 
-The record has only the new key. How far the rotation has come is read from the control-plane nodes, because a restore can take
-them back to the old key between two runs.
+The state has only the new key. The rotation's progress is read from the control-plane nodes, because a restore between two runs
+can return the nodes to the old key.
 """
 
 from __future__ import annotations

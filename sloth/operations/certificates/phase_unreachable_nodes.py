@@ -1,4 +1,4 @@
-"""Phases before a rotation that skips unreachable nodes: refuse if that is not safe, and record what the nodes miss."""
+"""Phases: check that a rotation can safely skip unreachable nodes, and record the rotation that the nodes miss."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class DeferMeshKeys:
 
 
 def _find_reason_to_keep_peers(name: str, cluster: Cluster) -> str:
-    """Return why the unreachable member `name` must not lose its peers, or "" if it may."""
+    """Return why the unreachable node `name` must not lose its mesh connections, or "" if losing them is acceptable."""
     if any(fact.get(f"mesh.path.{name}") for fact in cluster.facts.values()):
         return "it still works there"
     machine = cluster.node(name).machine
@@ -65,7 +65,7 @@ def _find_reason_to_keep_peers(name: str, cluster: Cluster) -> str:
 def _may_be_behind_nat(machine: Machine, cluster: Cluster) -> bool:
     """Return whether a machine may be behind NAT.
 
-    A host name may be public or not, so it counts only if another node's address is certainly public.
+    A host name may be public or private, so a machine with a host name counts only if another node's address is certainly public.
     """
     others = [node.machine for node in cluster.nodes]
     if is_private(machine.address):

@@ -58,7 +58,7 @@ def run_conformance(target: Target, wanted: Settings, folder: Path | None, *, ye
 
 
 def stop_conformance(target: Target, folder: Path | None) -> Outcome:
-    """End a run, keep what it has found, and clean up. Raises SlothError."""
+    """Stop the conformance tests, save the results so far, and clean up. Raises SlothError."""
     settings = suite_pod.find_run(target.client)
     data, lines = {"cluster": target.name, "stopped": settings is not None}, []
     if settings is None:

@@ -48,7 +48,7 @@ RECIPES = (
 
 
 def require_recipe(version: str) -> Recipe:
-    """Return the recipe for the minor of that Kubernetes. Raises MachinesError if there is none."""
+    """Return the build recipe for the minor release of Kubernetes `version`. Raises MachinesError if no recipe exists."""
     for recipe in RECIPES:
         if minor(recipe.version) == minor(version):
             return recipe

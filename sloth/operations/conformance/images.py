@@ -1,6 +1,7 @@
 """Builds the suite and its test images from Go modules and Debian packages, for nodes that cannot pull the images.
 
-What each image must contain is in kubernetes/kubernetes, test/images/NAME/Dockerfile. All share two large layers.
+The required content of each image is defined in kubernetes/kubernetes, test/images/NAME/Dockerfile. All images share two large
+layers.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Which tests run, and from which images."""
+"""Defines the settings of a conformance run: the tests to run and the images to use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The pod that runs the suite. It has the whole state of a run, so any later command can follow or end it."""
+"""Manages the pod that runs the conformance suite.
+
+The pod holds the whole state of a run, so any later command can follow or stop the run.
+"""
 
 from __future__ import annotations
 
@@ -152,7 +155,10 @@ def _pod_lost_error(what: str, detail: str) -> KubernetesError:
 
 
 def interrupt_tests(client: Client) -> None:
-    """Tell the tests to end; they delete their namespaces and taints. ginkgo passes no signal on, so all processes get it."""
+    """Signal the tests to stop. The tests then delete their namespaces and taints.
+
+    All processes get the signal, because the ginkgo test runner does not forward signals.
+    """
     client.exec(POD, ["sh", "-c", f"[ -e {_RESULTS}/exit ] || kill -TERM -1"], NAMESPACE)
 
 

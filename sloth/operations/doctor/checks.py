@@ -55,5 +55,8 @@ def run_checks(
     lock: Path | None = None,
     loaded: Loaded | None = None,
 ) -> list[Finding]:
-    """Run the checks for these providers on this machine. `lock` is the spec's sloth.lock, which pins what fixes install."""
+    """Run the checks for these providers on this machine.
+
+    `lock` is the spec's sloth.lock, which pins the versions that fixes install.
+    """
     return collect_findings(Context(providers=tuple(provider_names), data_dir=data_dir, lock=lock, loaded=loaded))

@@ -119,7 +119,7 @@ def _read_start_time(pid: int) -> str:
 
 
 def _reap_process(pid: int) -> int:
-    """Collect the process if it has ended and is a child; return its exit status (0 if unknown)."""
+    """Reap a child process that has exited, and return its exit status, or 0 if the status is unknown."""
     if pid not in _children or _children[pid].poll() is None:
         return 0
     return _children.pop(pid).returncode

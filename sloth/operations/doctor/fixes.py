@@ -22,8 +22,9 @@ _DOCKER_TIMEOUT = 30.0  # seconds
 
 @dataclass(frozen=True, kw_only=True)
 class Action:
-    """One command of a fix. Without a `command`, sloth does `work` itself; without that, it starts `dockerd` in the
-    background.
+    """One step of a fix.
+
+    The action runs `command` if set, or else calls `work`. If neither is set, the action starts `dockerd` in the background.
     """
 
     why: str
@@ -79,10 +80,10 @@ def apply_fixes(
     run: Run | None = None,
     context: Context | None = None,
 ) -> Sequence[Finding]:
-    """Fix what `examine` finds, and return its last findings. Raises MachinesError at the first failure.
+    """Fix the problems that `examine` finds, and return the final findings. Raises MachinesError at the first failure.
 
-    The machine is examined again after each action, because one fix reveals the next: only a running engine refuses a user.
-    No action runs twice, and none before it was shown and agreed to.
+    The machine is examined again after each action, because a fix can reveal the next problem: Docker must be running before it
+    can deny a user access. No action runs twice, or before the user has seen and confirmed the action.
     """
     context = context or Context(providers=(), data_dir=data_dir)
     agreed: set[ActionKey] = set()

@@ -1,4 +1,7 @@
-"""Checks of the kernel, which containers share. On other systems Docker's virtual machine has its own."""
+"""Checks the Linux kernel features that containers need.
+
+On other operating systems, Docker's virtual machine has its own kernel.
+"""
 
 from __future__ import annotations
 

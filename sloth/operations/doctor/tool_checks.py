@@ -158,16 +158,16 @@ def _needs_docker_daemon(context: Context) -> bool:
 
 
 def _find_docker_override() -> str:
-    """Return the variable that selects a Docker daemon other than the one that sloth could start, or "" if there is none."""
+    """Return the environment variable that selects a Docker daemon other than the default local daemon, or ""."""
     if host := os.environ.get("DOCKER_HOST"):
         return "" if host in ("unix:///var/run/docker.sock", "unix:///run/docker.sock") else "DOCKER_HOST"
     return "" if os.environ.get("DOCKER_CONTEXT", "") in ("", "default") else "DOCKER_CONTEXT"
 
 
 def _list_docker_packages(context: Context) -> tuple[str, ...]:
-    """Return the packages for the missing parts of Docker, with those of their recommendations that nodes need.
+    """Return the packages for the missing parts of Docker, including the recommended packages that nodes need.
 
-    buildx is not among them: without it, `docker build` uses the classic builder, which can build the node image.
+    buildx is not included: without buildx, `docker build` uses the classic builder, which can build the node image.
     """
     packages = set()
     if not context.which("docker"):

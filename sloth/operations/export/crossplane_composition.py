@@ -1,6 +1,7 @@
-"""Exports a managed cluster as its own kind: an XRD, a Composition for function-patch-and-transform, and a composite resource.
+"""Exports a managed cluster as an XRD, a Composition for function-patch-and-transform, and a composite resource.
 
-No table says where a name, a version or a count goes: the program runs again with another one, and what differs is patched.
+The cluster thus becomes its own kind. No table lists the fields that hold a name, a version or a count. Instead, the Pulumi
+program runs again with a different value, and each field that changes gets a patch.
 """
 
 from __future__ import annotations

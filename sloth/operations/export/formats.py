@@ -1,4 +1,4 @@
-"""The nodes of a cluster as text for other tools. Nothing here is secret."""
+"""Renders a cluster's nodes for SSH, Ansible, Prometheus and Terraform. The output contains no secrets."""
 
 from __future__ import annotations
 

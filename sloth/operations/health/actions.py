@@ -50,7 +50,7 @@ class _CheckResult:
 
 
 def show_status(options: Options, *, quiet: bool = False) -> Outcome:
-    """Check the cluster, for the table of its nodes. The exit code is that of the severity. Raises SlothError."""
+    """Check the cluster and show the table of nodes. The exit code reflects the findings' severity. Raises SlothError."""
     checked = _run_cluster_check(options, "status", quiet=quiet, with_dependencies=True)
     return build_health_outcome(
         "Status", checked.data, checked.report, lambda chosen: _print_check_result(checked, "status", chosen)
@@ -58,7 +58,7 @@ def show_status(options: Options, *, quiet: bool = False) -> Outcome:
 
 
 def show_health(options: Options, *, quiet: bool = False) -> Outcome:
-    """Check the cluster, for the table of findings. The exit code is that of the severity. Raises SlothError."""
+    """Check the cluster and show the table of findings. The exit code reflects the findings' severity. Raises SlothError."""
     checked = _run_cluster_check(options, "health", quiet=quiet)
     return build_health_outcome(
         "Health", checked.data, checked.report, lambda chosen: _print_check_result(checked, "health", chosen)

@@ -1,6 +1,7 @@
 """The flow of `sloth status --drift`: compares machines, the DNS name, mesh, hosts, Kubernetes and addons with the spec.
 
-It runs with rehearsing adapters. Unlike `sloth plan`, it continues if a node does not answer, and ignores stamps.
+The flow is a dry run. Unlike `sloth plan`, the flow continues if a node is unreachable, and ignores the stamps that mark work as
+already done.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The last layer of drift: the manifests in Git, compared with the cluster."""
+"""Compares the manifests in Git with the cluster, as the last part of the drift check."""
 
 from __future__ import annotations
 

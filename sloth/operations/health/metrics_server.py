@@ -1,4 +1,7 @@
-"""Implements `sloth metrics`. A scrape never waits for the cluster: it gets the last check's result, while that is recent."""
+"""Implements `sloth metrics`.
+
+A Prometheus scrape never waits for the cluster. The scrape gets the result of the last check, as long as that result is recent.
+"""
 
 from __future__ import annotations
 

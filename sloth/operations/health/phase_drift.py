@@ -1,7 +1,7 @@
-"""Phases: compare every layer with the spec in a dry run, whose predicted changes are the differences.
+"""Phases: find drift from the spec with a dry run. Each change that the dry run predicts is a difference.
 
-Stamps are ignored: each node is asked for the files, units and settings themselves, so that manual changes always show. A node
-that does not answer is reported as unread.
+The stamps that mark work as already done are ignored: the files, units and settings are read from each node, so that manual
+changes always show. An unreachable node is reported as unread.
 """
 
 from __future__ import annotations

@@ -78,7 +78,7 @@ def check_dns_records(view: View, cluster: Cluster, lookups: DnsLookups) -> Iter
 
 
 def describe_dependencies(context: RunContext, view: View, cluster: Cluster, lookups: DnsLookups) -> dict[str, str]:
-    """Return the line about each application's nodes, with what is known of its DNS records and its database's backup."""
+    """Return a status line for each application, about its nodes and, if known, its DNS records and database backup."""
     if all(seen.error for seen in view.applications.values()):  # the API has not responded
         return {}
     domains = {name: seen.site.domains[0] for name, seen in view.applications.items() if seen.site and not view.runs_here}

@@ -41,9 +41,9 @@ class _ReadHistory:
 
 @dataclass(frozen=True)
 class Kept:
-    """The usage history of all nodes.
+    """The resource usage history of all nodes.
 
-    By node, `unread` says why it sent no data, and `kubelets` has the non-default kubelet settings.
+    `unread` maps a node to the reason why the node sent no data. `kubelets` maps a node to its non-default kubelet settings.
     """
 
     history: History

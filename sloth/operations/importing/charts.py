@@ -90,7 +90,7 @@ def _find_logins(values: Setting) -> Iterator[Setting]:
 
 
 def _find_plain_flags(draft: Draft, values: Setting) -> Iterator[Setting]:
-    """Yield each `--name` and `--name=value` of a list that would be copied if it were written `name: value`."""
+    """Yield each `--name` and `--name=value` list item that would not count as a secret if written as `name: value`."""
     for items in (setting.children() for setting in values.walk() if isinstance(setting.value, list)):
         may_be_value = False  # a password may begin with dashes
         for item in items:

@@ -1,7 +1,7 @@
-"""Holds the spec that an import is building. Every value remembers the source settings from which it came.
+"""Holds the spec that an import is building. Every value records the source settings from which the value came.
 
-A setting counts as carried over only while a value that names it as its source is in the spec. So a format cannot drop one in
-silence: what it overlooks, and what validation removes, is left for the report.
+A source setting counts as imported only while the spec has a value that came from the setting. An importer therefore cannot drop
+a setting silently: settings that the importer overlooks, or that validation removes, appear in the report.
 """
 
 from __future__ import annotations
@@ -144,7 +144,7 @@ class Draft:
         return _convert_items_to_lists(nested, (), (), places), places
 
     def has_secret(self, name: str, value: Any) -> bool:
-        """Whether the value looks like a secret, or repeats one that the files have elsewhere."""
+        """Return whether the value looks like a secret, or contains a secret from elsewhere in the imported files."""
         known = [secret for secret in self.secrets if not is_ordinary_word(secret)]
         texts = [name, *_list_strings(value)]
         if any(is_secret_value(text) or any(secret in text for secret in known) for text in texts):
@@ -169,7 +169,7 @@ class Draft:
 
 
 def _has_none(value: Any) -> bool:
-    """Whether a value, or a field of it, could not be read. A spec would take `null` for the default."""
+    """Return whether a value, or one of its fields, could not be read. A spec would treat `null` as the default."""
     return value is None or (isinstance(value, dict) and None in value.values())
 
 

@@ -19,9 +19,9 @@ def may_be_secret(name: str, value: str) -> bool:
 
 
 class Variables:
-    """The environment variables in one file.
+    """The environment variables in one imported file.
 
-    They are substituted after parsing, so a missing variable affects only its own setting.
+    Variables are substituted after parsing, so a missing variable affects only the setting that uses the variable.
     """
 
     def __init__(self, environment: Mapping[str, str]) -> None:

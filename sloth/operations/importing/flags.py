@@ -1,4 +1,4 @@
-"""Splits command lines into settings, so that each flag is carried over or reported by itself."""
+"""Splits the command lines in imported files into settings, so that each flag is imported or reported separately."""
 
 from __future__ import annotations
 

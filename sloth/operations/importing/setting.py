@@ -51,7 +51,7 @@ class Setting:
 
     @property
     def is_scalar(self) -> bool:
-        """Whether it is neither a map nor a list."""
+        """Whether the setting's value is neither a map nor a list."""
         return not isinstance(self.value, (dict, list))
 
     @property
@@ -63,7 +63,7 @@ class Setting:
 
     @property
     def number(self) -> int | None:
-        """The whole number, also if it is in quotes."""
+        """The value as an integer, even if the value is quoted, or None if the value is not an integer."""
         return int(self.text) if re.fullmatch(r"[0-9]{1,18}", self.text) else None
 
     @property
@@ -76,7 +76,7 @@ class Setting:
         return list(self.value) if isinstance(self.value, list) else list(self.fields.values())
 
     def walk(self) -> Iterator[Setting]:
-        """Yield this setting and all below it."""
+        """Yield this setting and all nested settings."""
         yield self
         for child in self.children():
             yield from child.walk()

@@ -1,4 +1,7 @@
-"""Makes a draft valid: the spec's own rules decide what stays, so no format repeats them."""
+"""Makes a draft spec valid by removing the values that the spec's own validation rejects.
+
+The importers therefore need not repeat the validation rules.
+"""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ _ENCRYPTED_STARTS = ("$ANSIBLE_VAULT", "ENC[")  # the second is of SOPS
 
 
 def unreadable_file_error(file: str, line: int, why: str) -> ConfigError:
-    """Build the error for a file that cannot be read. It quotes no line, which may have a password."""
+    """Build the error for an unreadable file. The error quotes no line, because a line may contain a password."""
     return ConfigError("import/unreadable", f"{file}: {why}", where=f"{file}:{line}", hint=f"less -N {shlex.quote(file)}")
 
 

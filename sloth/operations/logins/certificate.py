@@ -1,6 +1,6 @@
 """Obtains a client certificate from the cluster's signer (kubernetes.io, "Certificates and Certificate Signing Requests").
 
-The key is made here and is sent nowhere. The authority's key stays on the nodes.
+The private key is generated on this machine and is never sent. The CA's key stays on the nodes.
 """
 
 from __future__ import annotations
@@ -33,7 +33,10 @@ _BACKDATED = timedelta(minutes=5)  # by the controller manager, for clocks that 
 
 @dataclass(frozen=True, kw_only=True)
 class IssuedCertificate:
-    """A certificate with its key, both PEM. `credential` is what API servers write into their log for its requests."""
+    """A client certificate and its key, both in PEM format.
+
+    `credential` is the identifier that API servers log for requests made with this certificate.
+    """
 
     certificate: bytes
     key: Secret

@@ -135,7 +135,10 @@ def _report_cannot_check(this: MaintenanceRun, view: View | None) -> list[Proble
 
 
 def _send_outbox(this: MaintenanceRun) -> list[str]:
-    """Send the outbox as one message, and return that message. If the webhook rejects it, the outbox stays for the next run."""
+    """Send the queued notifications as one message, and return that message.
+
+    If the webhook rejects the message, the notifications stay queued for the next run.
+    """
     state, spec = this.state, this.loaded.spec
     state.outbox = state.outbox[-_OUTBOX_LINES:]
     if not state.outbox:

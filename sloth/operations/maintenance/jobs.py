@@ -192,7 +192,7 @@ def _describe_missed_patches(context: RunContext, version: str) -> Iterator[str]
 def _announce_reboot(node: str, outages: Outages, spec: ClusterSpec) -> list[str]:
     """Return the message about workloads that are down while the node reboots.
 
-    If the node does not return, no maintenance run may be left to report them.
+    If the node does not come back, there may be no later maintenance run to report the workloads.
     """
     waiting = [each for each in outages.workloads if each.fate == "waits-for-node" and each.namespace != SYSTEM]
     applications = {entry.namespace for entry in spec.addons if entry.use}

@@ -70,7 +70,10 @@ class Defragment:
 
 
 def require_disk_space(data_dir: str) -> Do:
-    """Fail unless etcd's file fits twice more on its disk: etcd writes a copy, and can crash if the disk fills (etcd#18810)."""
+    """Return a step that fails unless the disk's free space exceeds twice the size of etcd's database file.
+
+    etcd writes a copy of the file, and can crash if the disk fills (etcd#18810).
+    """
     file = quote(f"{data_dir}/member/snap/db")
     free, needed = f"df -Pk {file} | awk 'NR == 2 {{print $4}}'", f"du -k {file} | awk '{{print 2 * $1}}'"
     return Do(title="find disk space for a copy of etcd's file", run=f'test "$({free})" -gt "$({needed})"', hint="sloth health")

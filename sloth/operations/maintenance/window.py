@@ -33,7 +33,7 @@ def is_job_interrupted(state: MaintenanceState, record: Record) -> bool:
 
 
 def run_window_jobs(this: MaintenanceRun, view: View, down: Sequence[str]) -> None:
-    """Run the jobs that are due. They wait while a node is `down` or a person's work is unfinished. Raises Busy."""
+    """Run the jobs that are due. Jobs wait while a node is `down` or a user's operation is unfinished. Raises Busy."""
     state, record, maintenance = this.state, view.record, view.spec.maintenance
     if maintenance is None:
         state.jobs, state.halt = [], ""

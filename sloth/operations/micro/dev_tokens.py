@@ -1,4 +1,7 @@
-"""Creates development tokens. The key belongs to this user on this machine and is in no project, so no image or commit has it."""
+"""Creates authentication tokens for development.
+
+The signing key belongs to this user on this machine and is stored outside all projects, so no image or commit contains the key.
+"""
 
 from __future__ import annotations
 

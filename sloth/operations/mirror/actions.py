@@ -45,7 +45,10 @@ def create_mirror(
     architectures: Sequence[str] = (),
     update: Sequence[str] = (),
 ) -> Outcome:
-    """Create the mirror. Without a spec, it is for the output of `sloth init` and nothing is pinned. Raises SlothError."""
+    """Create the mirror. Raises SlothError.
+
+    Without a spec, the mirror is built for the default spec of `sloth init`, and no version is pinned.
+    """
     given = bool(find_spec_files(options))
     loaded = with_default_addons(load(options) if given else make_default_spec(), None)
     record = peek_record(options, loaded.spec.name) if given else None

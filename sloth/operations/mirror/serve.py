@@ -129,7 +129,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._send(stream, body=body)
 
     def _file(self) -> Path | None:
-        """The requested regular file below the root; never a hidden file or one outside."""
+        """Return the requested regular file, or None if the file is hidden, outside the mirror's root or not found."""
         parts = [part for part in unquote(urlsplit(self.path).path).split("/") if part]
         if not parts or any(part.startswith(".") or "\0" in part or "\\" in part for part in parts):
             return None

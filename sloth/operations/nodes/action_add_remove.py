@@ -70,7 +70,7 @@ def remove_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volu
 def replace_nodes(
     options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False, order: ReplacementOrder = "default"
 ) -> Outcome:
-    """Give these nodes new machines; with the order `add-first`, under other names. Raises SlothError."""
+    """Replace these nodes with new machines. With the order `add-first`, the new nodes get new names. Raises SlothError."""
     loaded = load(options)
     refuse_managed(loaded.spec, NO_SINGLE_NODES)
     record, names = _read_record(options, loaded), list(dict.fromkeys(names))

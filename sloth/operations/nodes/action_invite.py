@@ -67,7 +67,7 @@ def invite_host(options: Options, name: str, *, out: Path | None = None, via: st
 
 
 def _resolve_invited_node(spec: ClusterSpec, name: str) -> str:
-    """Return the name of the node that the user means. Raises UsageError unless it can be invited."""
+    """Resolve the user's argument to a node name. Raises UsageError if the node cannot be invited."""
     refuse_managed(spec, NO_INVITATION)
     if spec.mesh.kind == "tailscale":
         detail = "a host that is in the tailnet already is reached at its address there"

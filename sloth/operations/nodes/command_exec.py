@@ -56,7 +56,7 @@ def register(group: typer.Typer) -> None:
 
 
 def _given_input() -> bool:
-    """Whether standard input is a file, or a pipe with data in it. CI's is often an empty pipe."""
+    """Return whether standard input is a non-empty file or a pipe with data. In CI, standard input is often an empty pipe."""
     import fcntl
     import os
     import stat

@@ -1,4 +1,4 @@
-"""Phase: cancel a host's earlier invitation, and open a new one on an entry node."""
+"""Phase: cancel a host's earlier invitation, and open a new invitation on the node to which the host will connect."""
 
 from __future__ import annotations
 
@@ -134,7 +134,7 @@ def _find_free_invitation_number(taken: set[int], entry: str) -> int:
 def _with_invitation(record: Record, invitation: Invitation) -> Record:
     """Return the state with the invitation added.
 
-    The key of a host that was never adopted is dropped, since it may be a stranger's.
+    If sloth has never reached the host, the host's stored key is dropped, because the key may belong to a stranger.
     """
     if not record.node(invitation.node).was_reached:
         record = record.with_node(invitation.node, invited_key="", ssh_key=None)

@@ -89,7 +89,7 @@ def _list_addon_pins(addon: Addon, release: Release) -> list[Pin]:
 def _list_python_pins() -> Iterator[Pin]:
     """Yield a pin for each installed requirement or extra of sloth.
 
-    sloth itself is omitted, because a release under its name would be a stranger's.
+    sloth itself is omitted, because a PyPI release under that name would belong to an unrelated project.
     """
     names = []
     with suppress(metadata.PackageNotFoundError):

@@ -1,4 +1,4 @@
-"""Applies a branch: checks its whole commit, applies the spec, then the manifests."""
+"""Applies a Git branch to the cluster: checks the whole commit, then applies the spec, then the manifests."""
 
 from __future__ import annotations
 
@@ -188,9 +188,8 @@ def _apply_spec(run: ReconcileRun, spec: SpecPreview, accept: str) -> Outcome:
 def _apply_objects(run: ReconcileRun, agreed: Collection[str], accept: str, result: ReconcileResult) -> list[ObjectPreview]:
     """Compare and apply the manifests under the lock, and return all objects that differed.
 
-    `result` gets the applied objects, even after a failure.
-
-    An object that waits stays as it is, and stays a member of the set.
+    `result` gets the applied objects, even after a failure. An object that awaits approval is left unchanged, and remains a
+    member of the manifest set.
     """
     with _hold_lock(run, accept):
         proposal, objects = run.preview_objects()

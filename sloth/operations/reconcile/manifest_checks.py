@@ -1,4 +1,4 @@
-"""Checks the manifests that no dry run can judge yet, because they depend on another part of the same commit."""
+"""Checks the manifests that a dry run cannot validate yet, because they depend on another part of the same commit."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def compare_commit(files: GitFiles, client: Client) -> Proposal:
 
 
 def precheck_manifests(files: GitFiles, client: Client, plan: UpPlan) -> None:
-    """Refuse manifests that are wrong whatever the spec of their commit changes. Raises SlothError, ManyErrors."""
+    """Reject manifests that are invalid regardless of the spec changes in the same commit. Raises SlothError, ManyErrors."""
     if not files.manifests:
         return
     try:
@@ -69,7 +69,7 @@ def _may_be_fixed_by(plan: UpPlan, error: SlothError) -> bool:
 
 
 def _allow_defaults(schema: Any) -> Any:
-    """Copy a schema, but require no field that has a default: the server fills those in before it validates."""
+    """Copy a schema, making fields with a default optional. The API server fills in defaults before validation."""
     if not isinstance(schema, dict):
         return schema
     copy = {key: _allow_defaults(value) for key, value in schema.items()}

@@ -160,9 +160,10 @@ class ReconcileRun:
 def open_reconcile_run(
     options: Options, accept: str = "", *, admits: bool = False, source: GitSource | None = None
 ) -> Iterator[ReconcileRun]:
-    """Fetch the branch unless `source` has it, and check its commit. Raises SlothError.
+    """Fetch the branch unless `source` is given, and check the branch's commit. Raises SlothError.
 
-    `admits`: for a new commit, let this machine's address in first. An idle timer would take `auto` from a person at work.
+    With `admits`, this machine's address is first allowed to access the cluster, but only for a new commit. Otherwise an idle
+    timer would take over the allowed address `auto` from a user who is working.
     """
     source = source or fetch_git_source(options)
     record = state_of(options, source.cluster).load()

@@ -132,7 +132,10 @@ def _list_unfinished_repairs(context: RunContext, found: Sequence[Problem], to_r
 def heal_cluster(
     options: Options, *, dry_run: bool = False, command: Command = _RECOVER
 ) -> tuple[list[Problem], list[Problem], list[Problem]]:
-    """Repair only what `spec.selfHeal` allows. Return the problems found, those allowed, and those left. Raises SlothError."""
+    """Repair only the problems that `spec.selfHeal` allows. Raises SlothError.
+
+    Returns the problems that were found, the problems whose repair is allowed, and the problems that remain.
+    """
     with _open_with_applied_spec(options, command, lock=False) as context:
         found = _diagnose_cluster(context)
         allowed = select_self_heal_problems(context.loaded.spec, context.record, found)

@@ -51,7 +51,7 @@ class Problem:
 
     @property
     def is_repairable(self) -> bool:
-        """Whether `sloth recover` repairs it without further options."""
+        """Whether `sloth recover` repairs the problem without further options."""
         return self.cure not in ("by-hand", "replace")
 
     @property
@@ -186,7 +186,7 @@ def _find_damaged_containerd(case: DiagnosisInput) -> list[Problem]:
 
 
 def _has_stopped_services(case: DiagnosisInput, name: str) -> bool:
-    """Whether the node answers but has stopped services: starting them may bring its member back."""
+    """Return whether the node is reachable but has stopped services. Starting the services may restore its etcd member."""
     fact = case.view.fact(name)
     return any(key.startswith("unit.") and value != "active" for key, value in fact.values.items())
 
@@ -211,7 +211,7 @@ def _find_stopped_services(case: DiagnosisInput) -> list[Problem]:
 def _find_deleted_node_objects(case: DiagnosisInput) -> list[Problem]:
     """Report joined nodes that have no Node object.
 
-    The repair is that of a stopped service, so `selfHeal: [services]` allows it.
+    The repair is the same as for a stopped service, so `selfHeal: [services]` allows the repair.
     """
     view, cause = case.view, "its Node object was deleted from Kubernetes"
     names = [name for name in list_unregistered_nodes(view.record, view.facts) if find_registering_unit(view.fact(name))]

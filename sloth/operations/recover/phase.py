@@ -69,7 +69,7 @@ def _find_nodes_with_mesh_drift(cluster: Cluster) -> set[str]:
 
 @dataclass(frozen=True)
 class StartServices:
-    """Start the stopped services of these nodes, and report each node on which one does not stay up."""
+    """Start the stopped services of these nodes, and report each node on which a service does not keep running."""
 
     names: Sequence[str]
     report_broken: Callable[[str], None]
@@ -94,7 +94,7 @@ class StartServices:
 
 @dataclass(frozen=True)
 class PrepareAgain:
-    """Prepare these nodes, whatever their stamps and their machine images say."""
+    """Prepare these nodes again, even if a node's stamps or machine image mark the preparation as done."""
 
     distribution: Distribution
     names: Sequence[str]

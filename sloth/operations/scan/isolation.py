@@ -16,7 +16,10 @@ _ISOLATE = "Remove `spec.isolateApplications: false`, list an unknown ingress co
 
 
 def list_isolatable_applications(pods: Iterable[Object]) -> dict[str, bool]:
-    """Map `NAMESPACE/NAME` of each application and database with one of these pods to whether a pod uses the node's network."""
+    """Find the applications and databases to which these pods belong.
+
+    The result maps each `NAMESPACE/NAME` to whether any of its pods uses the node's network.
+    """
     found: dict[str, bool] = {}
     for pod in pods:
         labels = pod["metadata"].get("labels") or {}

@@ -162,7 +162,7 @@ def export_record(
 
 
 def _export_undecryptable_record(name: str, file: Path, sealed: bytes, error: StateError) -> Outcome:
-    """Copy a record that cannot be decrypted here: it may be all that is left."""
+    """Export an unchanged copy of a state that cannot be decrypted on this machine. That state may be all that is left."""
     write_export(file, sealed)
     warning = f"{error.summary}, so {file} is only a copy of it, and needs its passphrase or key"
     data = {"cluster": name, "file": str(file), "encrypted": True, "portable": False, "files": [], "needs": []}
@@ -208,7 +208,10 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
 
 
 def _read_export_for_cluster(options: Options, file: Path, passphrase_file: Path | None) -> Export:
-    """Read an export of the cluster that the options or the folder name; of any cluster if they name none."""
+    """Read an export, which must belong to the cluster that the options or the current directory select.
+
+    If no cluster is selected, an export of any cluster is accepted.
+    """
     nearest = find_nearest_spec()  # below the folder of one cluster, another may get a folder of its own
     is_named = options.cluster or options.files or (nearest and nearest.parent == Path())
     return read_export(options, file, cluster_name(options) if is_named else "", passphrase_file)

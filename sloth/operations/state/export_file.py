@@ -37,7 +37,7 @@ def _build_file_exists_error(path: Path) -> UsageError:
 
 
 def read_export(options: Options, path: Path, cluster: str, passphrase_file: Path | None) -> Export:
-    """Read an export, encrypted or plain. It must be of `cluster`, unless that is empty. Raises SlothError."""
+    """Read an encrypted or plain export. If `cluster` is given, the export must belong to that cluster. Raises SlothError."""
     try:
         blob = path.read_bytes()
     except OSError as error:

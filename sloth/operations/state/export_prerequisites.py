@@ -1,4 +1,4 @@
-"""Names what a new machine needs besides an export."""
+"""Lists the files, secrets and images that a new machine needs in addition to a state export."""
 
 from __future__ import annotations
 

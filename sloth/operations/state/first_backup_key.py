@@ -1,4 +1,4 @@
-"""Creates the backup key for a cluster's first export, so that this export opens all later backups."""
+"""Creates the backup key at a cluster's first state export, so that the export can decrypt all later backups."""
 
 from __future__ import annotations
 

@@ -146,7 +146,7 @@ def _save_control_plane_changes(context: RunContext, found: Comparison) -> list[
 
 
 def _save_missed_upgrade(context: RunContext, found: Comparison) -> list[str]:
-    """Save an upgrade, finished or not, so that `up` leaves each node its version and components."""
+    """Record a finished or unfinished upgrade that the state lacks, so that `up` keeps each node's version and components."""
     missed = found.find_missed_upgrade()
     if missed is None:
         return []
@@ -212,7 +212,10 @@ class AdoptMachines:
 
 
 def _describe_managed_refresh(context: RunContext) -> Outcome:
-    """Describe the refresh of a managed cluster. The run's guard does the work: such a cluster has only its last run's id."""
+    """Describe the refresh of a managed cluster.
+
+    The run's state guard performs the refresh itself, because a managed cluster stores only the ID of its last run.
+    """
     changes = ["the cluster now accepts only this state"] if context.guard.state.has_run else []
     text = f"{context.record.cluster}: {changes[0] if changes else 'the state was not changed'}\nnext: sloth plan"
     return Outcome("StateRefresh", data={"cluster": context.record.cluster, "changes": changes, "unread": []}, text=text)

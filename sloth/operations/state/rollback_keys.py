@@ -1,6 +1,6 @@
 """Prevents a state rollback from restoring replaced keys, because the nodes are not rolled back with the state.
 
-The store does the same for the SSH key and the backup key, which tell their own order.
+The state store does the same for the SSH key and the backup key, where the keys themselves show which key is newer.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Keeps a copy of a state that a rollback or an import replaces without being able to read its backup keys."""
+"""Keeps a copy of an undecryptable state before a rollback or an import replaces that state.
+
+The backup keys in such a state cannot be read.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,9 @@ from sloth.runtime.spec import data_root
 
 
 def keep_undecryptable_record(options: Options, state: StoredState, cluster: str) -> None:
-    """Copy the current state to a file if it has another passphrase. As a revision, it would be deleted after ten saves.
+    """Copy the current state to a file if the state is encrypted with another passphrase.
 
-    Raises StateError.
+    If kept only as a revision, the state would be deleted after ten saves. Raises StateError.
     """
     if not _has_other_passphrase(state):
         return

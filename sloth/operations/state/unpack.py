@@ -1,4 +1,4 @@
-"""Writes the spec's files of an export into a folder. It overwrites nothing."""
+"""Writes the spec files from a state export into a directory, without overwriting any file."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Removes secrets from what goes into a support file. Strangers read it, so it keeps less than other output does."""
+"""Removes secrets from the contents of a support file.
+
+Strangers read support files, so more is removed than from sloth's other output.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,10 @@ def redact_spec(loaded: Loaded) -> str:
 
 
 def learn_referenced_secrets(loaded: Loaded) -> None:
-    """Read the secrets that the spec puts into the cluster, where possible: logs of pods and events may repeat them."""
+    """Read the secrets that the spec puts into the cluster, where possible, so that their values can be masked.
+
+    Pod logs and events may contain these secrets.
+    """
     spec, addons = loaded.spec, ExternalAddons(spec_folder(loaded))
     reads: list[Callable[[], object]] = [partial(each.read, each.source) for each in spec.node_references()]
     reads += [partial(each.read, each.source) for each in spec.kubernetes.list_config_secret_refs()]

@@ -48,7 +48,7 @@ def read_settings(client: Client, name: str) -> dict[str, Any]:
 def edit_tenant(given: Tenant, named: Collection[str], present: Mapping[str, Any], removals: Sequence[str]) -> Tenant:
     """Return the tenant with its `present` settings, without the `removals`, and with the `named` settings of `given`.
 
-    A list grows, and a member who is named gets only the named roles. Raises UsageError.
+    New items are appended to list settings. A member in `given` keeps only the roles that `given` assigns. Raises UsageError.
     """
     settings = dict(present)
     for removal in removals:

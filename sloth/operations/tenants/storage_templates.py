@@ -1,4 +1,4 @@
-"""StorageClass templates: files of templates/storage."""
+"""Lists and reads the StorageClass templates in templates/storage."""
 
 from __future__ import annotations
 

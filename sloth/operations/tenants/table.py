@@ -1,4 +1,4 @@
-"""Output of `sloth tenants`. The input is the data of `--output json`."""
+"""Prints the results of `sloth tenants` as text, from the same data that `--output json` prints."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks before an upgrade. Pure functions on the data of one query."""
+"""Checks whether a cluster is ready for an upgrade. The checks are pure functions of one cluster query's result."""
 
 from __future__ import annotations
 

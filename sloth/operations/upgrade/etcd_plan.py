@@ -1,4 +1,4 @@
-"""Decides what an upgrade does with etcd, by the version that each member runs. Pure functions."""
+"""Plans the etcd part of an upgrade, based on the version that each member runs. Contains only pure functions."""
 
 from __future__ import annotations
 
@@ -131,9 +131,9 @@ def _plan_bundled_etcd(distribution: Distribution, cluster: Cluster, members: Ma
 
 
 def _guess_bundled_etcd_version(bundled: Mapping[str, str], cluster: Cluster, running: str) -> str:
-    """Return the etcd to expect of a release that is not listed; "" if it can be any older one.
+    """Estimate the etcd version in an unlisted release, or return "" if the release may have any older etcd.
 
-    Within a Kubernetes minor, etcd only rises, and the latest patches have the latest etcd.
+    Within a Kubernetes minor version, the etcd version never decreases, and the latest patches have the latest etcd.
     """
     if minor(cluster.version) == minor(cluster.record.kubernetes_version):
         return running

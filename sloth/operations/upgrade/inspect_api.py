@@ -1,4 +1,4 @@
-"""Reads the data for the checks before an upgrade with sloth's own client, where no node can run kubectl."""
+"""Reads the data for the pre-upgrade checks with sloth's API client, for clusters in which no node can run kubectl."""
 
 from __future__ import annotations
 

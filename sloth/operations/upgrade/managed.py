@@ -28,9 +28,7 @@ from sloth.phases.nodes.rolling.finding import build_blocker
 def plan_upgrade_steps(layout: Layout, target: str) -> Iterator[tuple[str, Layout]]:
     """Yield the title and the resulting layout of each step that remains until everything runs the minor version `target`.
 
-    Pools that lag behind come first, because EKS upgrades no control plane before them.
-
-    Pools that lag behind come first, because EKS upgrades no control plane before them.
+    Pools that lag behind the control plane come first, because EKS does not upgrade the control plane before such pools.
     """
     for minor in dict.fromkeys((layout.version, target)):
         if layout.version != minor:

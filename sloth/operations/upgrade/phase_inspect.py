@@ -38,7 +38,7 @@ class InspectCluster:
     title: str = "Check versions and workloads"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        """Save the answer as a fact of the node that gave it, for `read_inspection`."""
+        """Query the cluster, and save the response as a fact of the responding node, for `read_inspection`."""
         server = require_working_server(cluster)
         answers = yield Each(title=self.title, scripts={server.name: query_cluster_state(self.distribution, cluster)})
         fact = cluster.fact(server.name)
@@ -52,7 +52,7 @@ class InspectCluster:
 
 
 def read_etcd_versions(distribution: Distribution, cluster: Cluster) -> Generator[PhaseRequest, Any, dict[str, str]]:
-    """Ask every member for its version; "" for one that does not answer. Empty without etcd."""
+    """Return each etcd member's version, or "" for an unreachable member. The result is empty if the cluster has no etcd."""
     if not isinstance(distribution, HasEtcd) or not has_versioned_etcd(distribution):
         return {}
     server = require_working_server(cluster)

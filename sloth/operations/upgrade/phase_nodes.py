@@ -1,7 +1,7 @@
-"""Phases: copy images, then upgrade control planes one by one, then workers: a canary, then batches.
+"""Phases: preload images, upgrade the control-plane nodes one by one, then a canary worker, then batches of workers.
 
-The progress is read from nodes and Kubernetes, never from the journal: the next run after an interruption skips finished nodes.
-Any failure stops the upgrade, with the cause and the next command.
+The progress is read from the nodes and Kubernetes, never from the operation log, so the next run after an interruption skips
+finished nodes. Any failure stops the upgrade, with the cause and the next command.
 """
 
 from __future__ import annotations
@@ -136,7 +136,7 @@ def _upgrade_batch(batch: RollingBatch, cluster: Cluster, names: Sequence[str], 
 
 
 def wait_for_workloads(distribution: Distribution, cluster: Cluster) -> Wait:
-    """Wait until no larger share of workloads fails than before the upgrade, in whichever run it started."""
+    """Wait until the share of failing workloads is no larger than before the upgrade, even if an earlier run started it."""
     upgrade = cluster.record.upgrade
     return wait_for_healthy_workloads(
         require_kubectl(distribution), int(upgrade.get("failing", 0)), int(upgrade.get("workloads", 0))

@@ -15,7 +15,10 @@ from sloth.phases.nodes.rolling.checks import map_pool_limits
 
 @dataclass
 class PredictUpgradeOutages:
-    """A phase that fills `outages` and changes nothing. It runs after `InspectCluster`. With `warns`, it also shows them."""
+    """A read-only phase that predicts the upgrade's outages and stores the prediction in `outages`.
+
+    The phase runs after `InspectCluster`. With `warns`, the phase also shows the outages.
+    """
 
     pace: RolloutSettings
     warns: bool = False

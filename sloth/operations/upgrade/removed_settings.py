@@ -15,8 +15,6 @@ def check_removed_settings(cluster: Cluster, etcd: str) -> list[Finding]:
     """Check the settings in the spec and on the nodes against `cluster.version` and the etcd version `etcd`.
 
     Nodes restart with new programs before they get new settings, so removing a setting from the spec is not enough.
-
-    Nodes restart with new programs before they get new settings, so it is not enough to remove one from the spec.
     """
     running, target = cluster.record.kubernetes_version, cluster.version
     wanted = get_spec_settings(cluster.spec)

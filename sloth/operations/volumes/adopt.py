@@ -1,4 +1,4 @@
-"""`sloth volumes adopt`: creates a claim for a stray folder."""
+"""Implements `sloth volumes adopt`, which creates a PVC for a volume directory that no PVC uses."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Prepares the PVC of `volumes restore --into` for an entry of `postgres`, and says how to open and delete that database."""
+"""Prepares the PVC that `sloth volumes restore --into` creates for use by a `postgres` entry of the spec.
+
+Also tells the user how to open and delete the restored database.
+"""
 
 from __future__ import annotations
 

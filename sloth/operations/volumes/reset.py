@@ -1,4 +1,4 @@
-"""Gives a claim a new volume. A bound claim cannot change its volume, so it is deleted and created again."""
+"""Gives a PVC a new volume. A bound PVC cannot change its volume, so the PVC is recreated."""
 
 from __future__ import annotations
 

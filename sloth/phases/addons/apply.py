@@ -1,4 +1,4 @@
-"""Installs the addons in the spec, corrects objects that have drifted from them, and uninstalls deleted entries."""
+"""Installs the spec's addons, corrects drift in their objects, and uninstalls addons that were deleted from the spec."""
 
 from __future__ import annotations
 
@@ -332,7 +332,10 @@ def list_held_deploys(wanted: Iterable[SelectedAddon], found: Mapping[str, Compa
 
 
 def _digest_entry(entry: SelectedAddon, comparison: Comparison) -> str:
-    """Identify what a deploy applies, including its files and secrets. A longer `timeout` can also correct a deploy."""
+    """Return a digest of everything that a deploy applies, including files and secrets.
+
+    The digest includes `timeout`, because a longer timeout can also fix a failed deploy.
+    """
     return f"{comparison.plan.digest}/{entry.spec.timeout:g}"
 
 

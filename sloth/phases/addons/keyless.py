@@ -1,4 +1,4 @@
-"""Postpones switching an addon from an API key to its machines' cloud identity, until the machines have that identity."""
+"""Postpones switching an addon from an API key to a cloud identity until the addon's machines have that identity."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Uninstalls addons, for `sloth addons remove` and for the entries that have left the spec."""
+"""Uninstalls addons, either for `sloth addons remove` or because the addons were removed from the spec."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def preview_removal(
 
 
 def remove_addon(name: str, key: str, cluster: Cluster, kinds: Collection[str] = (), *, hooks: bool = True) -> PhaseRun:
-    """Delete an addon's objects and these custom kinds, or complete a removal that was interrupted."""
+    """Delete an addon's objects and the custom kinds in `kinds`, or complete a removal that was interrupted."""
     yield from CrossplaneGuard(name).run(cluster)
     consent = Consent.of(cluster)
     work = partial(remove, name, kinds, consent=consent)
@@ -38,7 +38,10 @@ def remove_addon(name: str, key: str, cluster: Cluster, kinds: Collection[str] =
 
 
 def plan_removals(names: Sequence[str], key: str, cluster: Cluster) -> Generator[PhaseRequest, Any, dict[str, AddonPlan]]:
-    """Plan the removal of entries that have left the spec. The removal itself is a loss, so the run lists it and asks first."""
+    """Plan the uninstallation of the addons that were removed from the spec.
+
+    Each removal counts as a loss, so the run lists the removal and asks for confirmation first.
+    """
     plans = {}
     for name in names:
         preview = yield from preview_removal(name, key, cluster)

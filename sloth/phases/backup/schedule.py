@@ -166,9 +166,9 @@ class BackupSchedule:
 
 @dataclass(frozen=True)
 class FirstBackup:
-    """A phase that starts the first backup of a new schedule or location, and does not wait for it.
+    """A phase that starts the first backup of a new schedule or location, without waiting for the backup to finish.
 
-    It follows the addons, so that the backup has their PVCs.
+    The phase runs after the addons are installed, so that the backup includes the addons' PVCs.
     """
 
     newest_backup: Callable[[], str]

@@ -77,7 +77,7 @@ class LoadedImages:
 
 
 def _warn_about_lost_images(images: Sequence[str], answers: Mapping[str, Marks | None]) -> Generator[PhaseRequest, Any, None]:
-    """Warn about each of these images that no node has."""
+    """Warn about each image in `images` that no node has."""
     for image in images:
         if not any(image in marks for marks in answers.values() if marks):
             command = "sloth micro deploy" if image.startswith(SERVICE_IMAGE_PREFIX) else f"sloth images load {quote(image)}"

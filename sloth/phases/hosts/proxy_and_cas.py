@@ -15,7 +15,10 @@ STAMP = "outbound"  # a node with this completion marker, valid or not, may have
 
 
 def update_proxy_and_cas(cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
-    """Update the nodes whose completion marker is outdated. Does nothing in clusters that never had these fields."""
+    """Update the proxy settings and CA certificates on the nodes whose completion marker is outdated.
+
+    Does nothing in clusters whose spec never had these settings.
+    """
     wanted = apt_proxy_and_ca_steps(cluster.spec)
     facts = {node.name: cluster.fact(node.name) for node in cluster.answering}
     if wanted:

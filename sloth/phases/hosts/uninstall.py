@@ -209,7 +209,7 @@ def _build_detached_uninstall() -> Do:
 
 
 def _find_volume_folders(name: str, cluster: Cluster) -> list[str]:
-    """List the node's volume directories that can be deleted, because their data was copied or its loss was announced."""
+    """List the node's volume directories that can be deleted, because their data was copied or the user was told of the loss."""
     copied = [kept.copy.as_volume() for kept in list_kept_volumes(cluster.record) if kept.copy.volume in cluster.kept_volumes]
     copied += [note.as_volume() for note in list_moved_volumes(cluster.record)]
     return select_deletable_folders(name, [*cluster.lost_volumes, *cluster.rebuilt_volumes, *copied])

@@ -85,7 +85,7 @@ def _build_pin_steps(ctr: str, facts: Facts, cluster: Cluster, held: Collection[
 
 
 def _list_own_repositories(facts: Facts, cluster: Cluster, held: Collection[str]) -> set[str]:
-    """List the repositories from which sloth delivers images, or has delivered one to this node."""
+    """List the repositories of the images that sloth delivers now, or has delivered to this node before."""
     notes = [path for path in facts.get("delivered").split() if path.startswith(FOLDER)]
     delivered = {PurePosixPath(path).stem for path in (*notes, *facts.below("archive."))}
     known = [(image["name"], strip_tag(image["ref"])) for each in catalogue() for image in each.images]

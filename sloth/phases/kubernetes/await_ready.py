@@ -49,7 +49,10 @@ class ClusterServices:
 
 
 def build_fingerprint_step(cluster: Cluster) -> Do:
-    """Return a no-op step that contains all inputs of `settle`, so that its digest can serve as the completion marker."""
+    """Return a no-op step whose digest serves as the completion marker of the `ClusterServices` phase.
+
+    The step contains all inputs of the distribution's `settle` method.
+    """
     nodes = {node.name: [dict(node.labels), list(node.taints), *_list_provider_id(node)] for node in cluster.nodes}
     alone = [] if has_workers(cluster) else ["no workers"]  # control-plane nodes then run pods and receive load balancer traffic
     schedulable = [pool.name for pool in cluster.spec.pools if pool.schedulable]

@@ -90,7 +90,7 @@ def list_unjoined_nodes(cluster: Cluster, nodes: Sequence[Node]) -> list[Node]:
 
 
 def record_reported_joins(cluster: Cluster, nodes: Sequence[Node]) -> PhaseRun:
-    """Mark in the state the nodes that report having joined, because an interrupted run may not have saved their join."""
+    """Mark the nodes that report having joined as joined in the state. An interrupted run may not have saved the joins."""
     members = [node.name for node in nodes if cluster.fact(node.name).get("kube.state") == "joined"]
     unknown = [name for name in members if not cluster.record.node(name).joined]
     return replace(cluster, record=(yield _build_joined_update(unknown))) if unknown else cluster

@@ -25,9 +25,9 @@ from sloth.phases.unreachable import postpone_until_servers_return
 
 @dataclass(frozen=True)
 class WorkerSettings:
-    """A phase that restarts the workers whose settings, which they fetch from the control plane, are outdated.
+    """A phase that restarts the workers whose settings are outdated.
 
-    The workers' pods keep running.
+    Workers fetch these settings from the control plane. The workers' pods keep running.
     """
 
     distribution: Distribution
@@ -95,7 +95,7 @@ class KubeProxy:
 
 
 def _would_change(script: Script[None]) -> Script[bool]:
-    """Run a script for as long as it yields only `Ask` steps, and return whether it tries to do anything else."""
+    """Return whether a script would change the node. The script runs only until it yields a step other than `Ask`."""
     answer: Any = None
     with closing(script), suppress(StopIteration):
         while True:

@@ -79,7 +79,7 @@ class VirtualIp:
 
 
 def plan_steps(distribution: Distribution, cluster: Cluster) -> dict[str, list[Step]]:
-    """Return the steps that give each control-plane node the spec's virtual IP, or remove one that has left the spec."""
+    """Return each control-plane node's steps to install the virtual IP, or to remove it if the spec no longer has one."""
     wanted = cluster.spec.kubernetes.virtual_ip
     seen = read_virtual_ip_facts(cluster)
     if wanted is None:

@@ -108,9 +108,9 @@ def _is_key_confirmed(witnesses: Sequence[Node], opened: Collection[str]) -> boo
 
 
 def _with_fresh_key(record: Record, private: Secret, public: str, away: list[str]) -> Record:
-    """Record a key rotation that all existing machines have missed.
+    """Return the state with a new SSH key, recorded as a key rotation that all existing machines have missed.
 
-    The keys of an unfinished rotation are equally untrustworthy, so they are retired too.
+    The keys of an unfinished rotation are as untrustworthy as the old key, so those keys are retired too.
     """
     for name in away:
         doubtful = [*missed_changes.list_old_ssh_keys(record, name), record.ssh_next_public]

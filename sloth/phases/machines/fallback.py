@@ -28,7 +28,10 @@ def fall_back_to_next_choice(cluster: Cluster, failure: SlothError | ManyErrors)
 
 
 def forget_refusals(cluster: Cluster, providers: Iterable[str]) -> PhaseRun:
-    """Forget the refused choices so that later nodes try their first choice again, because capacity comes back."""
+    """Clear the saved sizes and locations for which these clouds had no capacity.
+
+    Capacity comes back, so later nodes try their first choice again.
+    """
     for provider in providers:
         if refused_choices(cluster.record, provider):
             cluster = yield from save_refused_choices(cluster, provider, ())
@@ -60,7 +63,10 @@ def _choose_next_placements(cluster: Cluster, refusal: NoCapacity, failure: Exce
 
 
 def report_exhausted_choices(cluster: Cluster, refusal: NoCapacity, stuck: Iterable[str]) -> PhaseRun:
-    """Add all refused choices to the error, and reset them so that the next run starts with the first choice."""
+    """Add all sizes and locations that the cloud refused to the error.
+
+    The saved refusals are then cleared, so that the next run starts with the first choice.
+    """
     refused = sorted(refused_choices(cluster.record, refusal.provider))
     tried = ", ".join(dict.fromkeys(f"{choice.size} in {choice.location}" for choice in refused))
     refusal.detail += f"\nrefused: {tried}\nnothing is left to try for {', '.join(stuck)}"

@@ -105,9 +105,9 @@ def _renew_images(cluster: Cluster) -> PhaseRun:
 
 
 def _renew_placement(cluster: Cluster, name: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the placement for a vanished server.
+    """Return the placement for recreating a server that no longer exists at the cloud.
 
-    The server moves to another location only if the spec has dropped its size, and never if it has volumes.
+    The server moves to another location only if the spec no longer lists the server's size, and never if the server has volumes.
     """
     from sloth.clouds.placement import pool_of
 

@@ -1,4 +1,4 @@
-"""Suggests how to continue when there is no room for new nodes next to the old nodes that they replace."""
+"""Advises removing old nodes first when a quota or an address conflict blocks the creation of their replacements."""
 
 from __future__ import annotations
 

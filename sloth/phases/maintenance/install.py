@@ -67,7 +67,7 @@ class Installer(Protocol):
 
 @dataclass(frozen=True)
 class CheckMaintenance:
-    """A phase that reports early what would make `InstallMaintenance` fail at the end of the run.
+    """A phase that reports early the problems that would make `InstallMaintenance` fail at the end of the run.
 
     The checks of individual nodes cover only the nodes that are known so far.
     """
@@ -225,7 +225,10 @@ def _list_nodes_with_secret(cluster: Cluster, secret: str) -> list[str]:
 
 
 def _choose_python(name: str, fact: Facts) -> int:
-    """Return the minor version of Python to run sloth with, or 0 if the node has none. Raises ConfigError if it is too old."""
+    """Return the minor version of the Python that will run sloth on the node, or 0 if the node has no Python.
+
+    Raises ConfigError if the node's Python is too old.
+    """
     minors = [int(word) for word in fact.get("maintain.pythons").split()]
     fitting = next((minor for minor in minors if minor >= OLDEST_PYTHON), 0)
     if not fitting and (minors or fact.get("os") == "ubuntu 22.04"):

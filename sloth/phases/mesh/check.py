@@ -63,7 +63,10 @@ def check_mesh_pairs(
 
 
 def _build_skip_peers_step(unreachable: Iterable[str], view: MeshView) -> Do:
-    """Mark these unreachable peers as passed, so that no test waits for them. A returning node tests its new pairs itself."""
+    """Return the step that marks unreachable peers as having passed the mesh test, so that no test waits for these peers.
+
+    When such a peer returns, the peer tests its new pairs itself.
+    """
     files = " ".join(f"{view.layout.peers}/{name}.conf" for name in sorted(unreachable))
     merge = f"LC_ALL=C sort -u -o {_PASSED} - {_PASSED}"
     return Do(title="skip unreachable peers", run=f"touch {_PASSED} && sha256sum {files} 2>/dev/null | {merge}")

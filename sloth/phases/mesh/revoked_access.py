@@ -1,4 +1,4 @@
-"""Tracks the mesh clients and linked clusters that an unreachable node still lets in although the spec has removed them."""
+"""Tracks the mesh clients and linked clusters that were removed from the spec but that unreachable nodes still allow."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Implements the part of the mesh phase that applies `spec.mesh.trusted`."""
+"""Applies `spec.mesh.trusted`, which lets nodes on a trusted network exchange traffic without encryption."""
 
 from __future__ import annotations
 

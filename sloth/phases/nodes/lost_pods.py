@@ -1,4 +1,4 @@
-"""Lists what draining nodes would destroy: pods that will not be recreated, and the files that no PVC keeps."""
+"""Lists the pods and files that a drain would destroy: pods that will not be recreated, and files outside any PVC."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Removes the nodes that are no longer in the spec, first from Kubernetes, then their machines, and then from the state."""
+"""Removes the nodes that are no longer in the spec.
+
+Each node is removed from Kubernetes, then its machine is removed, and finally the node is removed from the state.
+"""
 
 from __future__ import annotations
 
@@ -200,7 +203,10 @@ def _read_cordon_reasons(client: Client, names: Sequence[str]) -> dict[str, str]
 
 
 def _clear_leaving_marks(spec: ClusterSpec, names: Sequence[str], record: Record) -> Record:
-    """Clear the nodes' `leaving` marks if the spec alone removes them, so that the user can keep them by undoing the edit."""
+    """Clear the nodes' `leaving` marks if the spec would remove the nodes even without the marks.
+
+    The user can then keep the nodes by undoing the edit of the spec.
+    """
     unmarked = record
     for name in names:
         unmarked = unmarked.with_node(name, leaving=False)

@@ -39,7 +39,10 @@ def build_lost_server_error(name: str, record: Record) -> ConfigError:
 
 
 def require_images_preserved(old: Node, tools: Tools, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
-    """Raise ConfigError if a loaded image would be deleted with the old server, because no new server has it or will get it."""
+    """Raise ConfigError if removing the old control-plane node would lose an image from `sloth images load`.
+
+    An image is lost if the new control-plane nodes neither have the image nor will receive it.
+    """
     if not cluster.record.loaded_images or not isinstance(tools.distribution, HasContainerd):
         return
     new = [node.name for node in cluster.answering_control_plane if node.name != old.name]

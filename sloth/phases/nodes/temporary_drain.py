@@ -142,7 +142,7 @@ def _build_blocked_drain_error(name: str, rules: Rules, plan: DrainPlan) -> Exce
 
 
 def _uncordon_keeping_annotation(client: Client, name: str, why: str) -> None:
-    """Lift sloth's cordon, so that the kept pods come back after a reboot without sloth's help.
+    """Undo sloth's cordon, so that the pods that were not evicted restart after a reboot without sloth's help.
 
     The annotation and the load balancer label remain.
     """

@@ -89,7 +89,10 @@ def guard_new_volumes(distribution: Distribution, server: Node, name: str, clust
 
 
 def find_volumes_at_risk(distribution: Distribution, server: Node, names: Collection[str], cluster: Cluster) -> Found:
-    """List the volumes at risk on these nodes. Raises KubernetesError `volumes/unknown`, unless the user has accepted that."""
+    """List the volumes that would be lost with these nodes.
+
+    Raises KubernetesError `volumes/unknown` if the volumes cannot be listed, unless the user has accepted that risk.
+    """
     try:
         return (yield from find_volumes_only_on_nodes(distribution, server, names, cluster))
     except Interrupted:

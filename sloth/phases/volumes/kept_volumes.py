@@ -1,4 +1,4 @@
-"""Restores on new nodes the volumes that `nodes replace --keep-volumes` copied from their predecessors."""
+"""Restores the volumes that `nodes replace --keep-volumes` copied from the old nodes onto the replacement nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Collects the data for `sloth.model.volume_status` from the API and the nodes, and finds directories that no volume uses."""
+"""Finds where each volume's data is, by querying the API and the nodes. Also finds directories that no volume uses."""
 
 from __future__ import annotations
 

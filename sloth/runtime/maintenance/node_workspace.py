@@ -1,7 +1,7 @@
 """Sets up what sloth needs to run on a control-plane node: a state store, the spec's directory and the secrets.
 
-All of it is made anew in memory, from the node's copy of the state. So it cannot diverge from that copy,
-follows a restore, and needs no room on the disk.
+The workspace is recreated in memory from the node's state replica. The workspace therefore cannot diverge from the replica,
+follows a restore, and needs no disk space.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Finds kubectl and helm: the user's own, else sloth's pinned ones."""
+"""Finds kubectl and helm. The user's own programs take precedence over the versions that sloth pins."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ def find_program(name: str, client: Client) -> str:
 
 
 def _read_cluster_minor(client: Client) -> str:
-    """Return the cluster's minor, such as `1.36`, or "" if the API fails.
+    """Return the cluster's minor version, such as `1.36`, or "" if the request fails.
 
-    kubectl reports that failure if it needs the cluster.
+    kubectl reports the failure itself if its command needs the cluster.
     """
     try:
         answer = client.with_timeout(_VERSION_TIMEOUT).send(Request("GET", "/version"))

@@ -71,9 +71,10 @@ def is_descendant(newer: Record, older: Record) -> bool:
 
 
 def adopt_replica(options: Options, state: State, copy: Export, *, asks: bool = False) -> Record:
-    """Save a state replica as the next revision. The caller must hold the store's lock. Raises StateError or UsageError.
+    """Save a state replica as the next revision. The caller must hold the store's lock.
 
-    What it would newly do on this computer needs `options.takes_cluster_state`, or with `asks` the user's answer.
+    If the replica would cause new actions on this computer, consent is required: `options.takes_cluster_state`, or the user's
+    answer if `asks` is set. Raises StateError or UsageError.
     """
     from sloth.runtime.state_sync.replica_checks import require_consent  # most runs have the newest state
 

@@ -1,4 +1,7 @@
-"""Stores in sloth.lock what a computer without the newest record needs to find and verify the control plane and backups."""
+"""Stores in sloth.lock the data with which a computer can find and verify the control plane and the backups.
+
+A computer needs this data if it lacks the newest state.
+"""
 
 from __future__ import annotations
 

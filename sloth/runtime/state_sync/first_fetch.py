@@ -1,4 +1,7 @@
-"""Fetches the state from the control plane that the spec or sloth.lock names, if the local record cannot locate it."""
+"""Fetches the state from the control plane that the spec or sloth.lock names.
+
+This is needed if the local state cannot locate the control plane.
+"""
 
 from __future__ import annotations
 

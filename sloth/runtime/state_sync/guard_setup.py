@@ -77,7 +77,7 @@ def guarded_by(guard: StateGuard, *, needs_newest: bool) -> Iterator[None]:
 
 
 def is_idle_up(context: OpenRun) -> bool:
-    """Return whether this is an `up` for which the record expects no work.
+    """Return whether this is an `up` that has nothing to do according to the state.
 
     Such a run detects a newer state during its inspection.
     """

@@ -1,4 +1,7 @@
-"""Stores in a managed cluster the ID of the last run that changed it, and refuses a record that does not know that ID."""
+"""Guards a managed cluster against an outdated state.
+
+The guard stores the ID of the last run that changed the cluster in the cluster, and refuses a state that does not know this ID.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compares a run's record with the state replicas on the control-plane nodes, and keeps those replicas up to date."""
+"""Compares a run's state with the state replicas on the control-plane nodes, and keeps the replicas up to date."""
 
 from __future__ import annotations
 

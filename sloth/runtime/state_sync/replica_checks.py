@@ -64,9 +64,10 @@ def require_consent(options: Options, copy: Export, own: Record, *, asks: bool) 
 
 
 def list_new_effects(options: Options, copy: Export, own: Record) -> list[str]:
-    """Describe, one per line, what the state replica would do on this computer beyond what the local record and spec do.
+    """Describe, one per line, the actions that a state replica would newly cause on this computer.
 
-    Raises StateError for a copy that sloth cannot have written. Resolves no reference.
+    Actions that the local state and spec already cause are omitted. No reference is resolved. Raises StateError for a replica
+    that sloth cannot have written.
     """
     try:
         problems = sorted(set(_list_replica_problems(copy, own.cluster)))

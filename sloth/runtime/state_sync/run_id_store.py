@@ -1,4 +1,4 @@
-"""A store that keeps the run's id in every record that the run saves."""
+"""Wraps the state store so that every state that a run saves contains the run's ID."""
 
 from __future__ import annotations
 

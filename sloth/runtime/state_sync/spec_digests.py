@@ -1,4 +1,4 @@
-"""Digests of each value of a spec, of its addons' files and of sloth.lock, by path."""
+"""Computes a digest for each value of a spec, of its addons' files and of sloth.lock, keyed by the value's path."""
 
 from __future__ import annotations
 

@@ -94,9 +94,9 @@ def find_undone_edits(
     *,
     reverts: bool = False,
 ) -> list[SpecEdit]:
-    """List the applied edits that the files would undo without ever having contained them, each with only its undone paths.
+    """List the applied edits that the spec's files would undo because the files never contained these edits.
 
-    With `reverts`, the edits that were taken back on purpose count too. Raises SlothError.
+    Each edit has only its undone paths. With `reverts`, edits that were reverted on purpose are also listed. Raises SlothError.
     """
     edits, key = record.spec_edits, record.mesh_seed
     if loaded.copied or key is None or not edits:  # `reconcile` checks the order of its commits itself

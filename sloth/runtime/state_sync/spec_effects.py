@@ -1,4 +1,4 @@
-"""Lists what a spec's document makes sloth do on the computer that uses it."""
+"""Lists the actions that a spec makes sloth perform on the computer that uses the spec."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ FIELDS = {
 class Effect:
     """An action that a spec causes on this computer.
 
-    The field is part of it, because another field would send a known secret elsewhere.
+    The spec field is part of the effect, because another field would send a known secret elsewhere.
     """
 
     field: str

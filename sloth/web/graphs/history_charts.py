@@ -1,4 +1,4 @@
-"""Draws the samples that nodes have kept. Each function raises NoHistory if there is nothing to draw."""
+"""Draws charts from the usage samples that nodes have stored. Each function raises NoHistory if there is nothing to draw."""
 
 from __future__ import annotations
 

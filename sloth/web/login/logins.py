@@ -1,7 +1,7 @@
 """Identifies the caller from a cookie or a token.
 
-On the loopback only the owner comes in: the address that `sloth ui` opens has a ticket, which becomes a cookie once.
-In team mode the owner never does.
+On the loopback address, only the owner can log in: the URL that `sloth ui` opens contains a one-time ticket, which is exchanged
+for a cookie. In team mode, the owner cannot log in.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ class Team:
 class Logins:
     """Manages the sessions of a server. All methods but `identify` block, and the methods raise SlothError.
 
-    Cookies and tickets count only in their `realm`. The owner's is new for each process: a tab that stays open sends its cookie
-    to whoever takes the port next.
+    Cookies and tickets are valid only in their `realm`. The owner's realm is new for each process, because a tab that stays open
+    sends its cookie to the next process that uses the port.
     """
 
     def __init__(self, folder: Path, team: Team | None = None, *, realm: str = "") -> None:

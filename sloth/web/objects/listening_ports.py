@@ -1,4 +1,4 @@
-"""Lets an object's page see where a pod listens, as `ask` does, without an `exec` at each refresh."""
+"""Tells an object's page on which ports a pod listens, as `ask` does, without an `exec` at each refresh."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Warns callers about the data or objects that a request without a plan destroys."""
+"""Warns callers about the data or objects that a request would destroy, if the request has no plan to review."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Gives the web server the verdict on each application, from the cluster's shared health check."""
+"""Reads each application's health verdict for the web server, from the cluster's shared health check."""
 
 from __future__ import annotations
 

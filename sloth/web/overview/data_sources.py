@@ -144,9 +144,9 @@ class Sources:
         self.caches.answers.kept.pop((*self.key, "acceptances"), None)
 
     async def peek_probe(self, *, urgent: bool = False, is_outdated: bool = False) -> Answer[Probe] | None:
-        """Return the last probe, while the next may be running, or None if this caller gets no probe.
+        """Return the last health probe while the next probe may be running, or None if this caller gets no probe.
 
-        An `urgent` probe is repeated sooner. If the caller has seen that it `is_outdated`, this waits briefly for the next.
+        An `urgent` probe is repeated sooner. If the caller sets `is_outdated`, wait briefly for the next probe.
         """
         if not self.has_machines or not await self.may_probe():
             return None

@@ -13,7 +13,7 @@ _NODE_CAUSES = ("machine-down", "node-silent", "service-stopped")
 
 
 def merge_symptoms(problems: list[Concern]) -> list[Concern]:
-    """Return the problems without those that only repeat another, or follow from it."""
+    """Return the problems, without any problem that only repeats another problem or follows from another problem."""
     diagnosed = {command for problem in problems for command in _list_diagnosis_commands(problem)}
     # The check of an addon names its workload only in its command.
     kept = [problem for problem in problems if not (problem.rule == "addons" and problem.command in diagnosed)]

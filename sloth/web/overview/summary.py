@@ -111,7 +111,10 @@ async def build_overview(sources: Sources, namespace: str) -> Overview:
 
 
 async def _peek_application_probe(sources: Sources, applications: Applications | None, namespace: str) -> Answer[Probe] | None:
-    """Return the last probe with only its findings about the applications in this namespace. None if there are none."""
+    """Return the last probe, reduced to the findings about this namespace's applications.
+
+    Returns None if the namespace has no such applications.
+    """
     answer = await sources.peek_probe()
     verdicts = [each for each in answer.value.applications if each.namespace == namespace] if answer and answer.value else []
     names = {each.name for each in verdicts} | {

@@ -55,7 +55,7 @@ async def list_changes(sources: Sources, namespace: str) -> list[Change]:
 def _read_runs(scope: Scope, store: RunStore) -> list[Change]:
     """List the server's runs and the runs in the operation log.
 
-    A logged run that began during a server run is the same run, because the lock allows only one at a time.
+    A logged run that began during a server run is the same run, because the lock allows only one run at a time.
     """
     runs = store.list(scope.cluster.name)
     return [*map(_describe_run, runs), *read_operation_log(scope, [(each.started, each.ended) for each in runs])]

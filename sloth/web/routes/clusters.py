@@ -1,4 +1,4 @@
-"""The clusters that the server knows, each one's state at a glance, and stored connections."""
+"""Routes that list the server's clusters, summarize the status of a cluster, and add or remove stored connections."""
 
 from __future__ import annotations
 

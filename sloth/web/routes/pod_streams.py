@@ -1,4 +1,4 @@
-"""Shell, attach and port-forward."""
+"""Routes that open a shell in a pod, attach to a pod, and forward ports to a pod."""
 
 from __future__ import annotations
 

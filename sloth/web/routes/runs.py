@@ -1,4 +1,4 @@
-"""Runs: start, watch, confirm, stop, continue."""
+"""Routes that start, watch, confirm, stop and continue runs, which are sloth commands started from the web UI."""
 
 from __future__ import annotations
 

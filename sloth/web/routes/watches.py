@@ -1,4 +1,4 @@
-"""Watches for scripts, as server-sent events (html.spec.whatwg.org, section 9.2)."""
+"""Routes with which scripts watch Kubernetes objects, as server-sent events (html.spec.whatwg.org, section 9.2)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decides whether a run has work left, and what *Continue* shows before it does that work."""
+"""Decides whether a run has unfinished work, and what the *Continue* button shows before that work is resumed."""
 
 from __future__ import annotations
 

@@ -68,10 +68,11 @@ class Launcher:
         approved: Command | None = None,
         continues: str = "",
     ) -> Run:
-        """Start the plan of the request's command, or the command itself if it has no plan.
+        """Start the plan of the request's command, or the command itself if the command has no plan.
 
-        `with_losses` lets it go on to its question. That is no consent: the confirmation still needs `lose_volumes`.
-        `approved` is the command of a button's plan, which needs no further one. `continues` is as in `Start`.
+        `with_losses` lets the run proceed to its confirmation question despite data losses. This is not consent: the confirmation
+        still needs `lose_volumes`. `approved` is the command from a button's plan, which needs no further plan. `continues` is as
+        in `Start`.
         """
         source = self._choose_source(cluster, request)
         try:
@@ -267,7 +268,7 @@ class Launcher:
 
 
 def get_question_request(run: Run, start: Start) -> Request:
-    """Return the request of a preview that stopped at its losses, before its question. Raises Refusal."""
+    """Return the request of a preview that data losses stopped before its confirmation question. Raises Refusal."""
     request = parse_request(start.request)
     if not (start.preview and request.operation.asks and any(each.code in LOSS_CODES for each in run.errors)):
         raise Refusal(409, "web/run-state", "the run did not stop at a loss before its question", hint="load it again")

@@ -1,4 +1,4 @@
-"""Generates the request bodies that start runs from the table of operations."""
+"""Generates, from the table of operations, the request bodies with which clients start runs."""
 
 from __future__ import annotations
 

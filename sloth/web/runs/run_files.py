@@ -64,9 +64,9 @@ class RunFolder:
 
     @property
     def draft(self) -> Path:
-        """The path of the edited files that the plan reads.
+        """The path of the edited spec files that the plan reads.
 
-        They contain the spec's secrets, and are deleted when the command ends.
+        The edited files contain the spec's secrets, and are deleted when the command ends.
         """
         return self.path / "draft.json"
 

@@ -1,4 +1,4 @@
-"""Reads names with the user's own client, so the API server decides what a search can find."""
+"""Reads the names of Kubernetes objects with the user's own client, so the API server decides what a search can find."""
 
 from __future__ import annotations
 

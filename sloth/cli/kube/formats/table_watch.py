@@ -1,8 +1,7 @@
-"""Watching the server's own tables: each event is a Table with one row (kubernetes.io, "Kubernetes API Concepts", receiving
-resources as Tables).
+"""Watches objects as tables that the API server renders. Each event is a Table with one row.
 
-A row becomes an object with the `metadata` that comes with it, so that resuming, bookmarks and forgotten versions are those of
-any other watch.
+Each row is converted to an object with the row's `metadata`, so that resuming, bookmarks and expired resource versions work as in
+any other watch. See kubernetes.io, "Kubernetes API Concepts", on receiving resources as Tables.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Implements `sloth kube create` for objects from manifests, and for simple kinds that options describe.
 
-Other kinds are in create_workloads, create_config, create_network and create_rbac. All create what kubectl
-creates with the same words (tests/kube/changes/test_create.py).
+Other kinds are in create_workloads, create_config, create_network and create_rbac. All these subcommands create the same objects
+as kubectl does with the same arguments (tests/kube/changes/test_create.py).
 """
 
 from __future__ import annotations

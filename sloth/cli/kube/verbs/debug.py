@@ -126,7 +126,10 @@ class Copying(msgspec.Struct, OptionGroup, frozen=True):
         return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": self.name, **meta}, "spec": spec}
 
     def isolate(self, pod: Object, profile: Profile) -> None:
-        """Remove what would let services select the copy and probes restart it, unless it is to be kept."""
+        """Remove the labels, annotations, init containers and probes from the pod's copy, unless the options keep them.
+
+        Services then do not select the copy, and probes do not restart the copy.
+        """
         meta, spec = pod["metadata"], pod["spec"]
         if profile == "legacy":
             meta.pop("labels", None)

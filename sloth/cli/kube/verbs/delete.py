@@ -139,7 +139,7 @@ def warn_of_deletion(
     *,
     is_forced: bool = False,
 ) -> None:
-    """Print what is lost if these objects are deleted together. `successors` are created in their places."""
+    """Warn about the losses from deleting these objects together. `successors` are created to replace the objects."""
     writes = []
     answers = outcomes([partial(item.get, client) for item in found], SlothError)
     for index, (selected, live) in enumerate(zip(found, answers, strict=True)):

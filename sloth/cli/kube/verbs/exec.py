@@ -91,7 +91,7 @@ class Attaching(msgspec.Struct, OptionGroup, frozen=True):
 def _can_use_terminal(stdin: bool, *, quiet: bool) -> bool:
     """Return whether -t can be honoured.
 
-    In a script it is not, because a terminal changes line ends and mixes stderr into stdout.
+    In a script, -t is ignored, because a terminal changes line ends and mixes stderr into stdout.
     """
     if stdin and sys.stdin and sys.stdin.isatty():
         return True
@@ -189,7 +189,7 @@ def _null_context() -> Iterator[None]:
 
 @contextmanager
 def _raw_terminal(process: Process) -> Iterator[None]:
-    """Put the terminal into raw mode and pass its size on. Restores it at the end."""
+    """Put the terminal into raw mode, and send the terminal's size to the process. Restore the terminal at the end."""
     import termios
     import tty
 

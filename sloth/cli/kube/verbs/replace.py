@@ -85,7 +85,7 @@ def replace(
 
 
 def _replace_object(client: Client, manifest: Manifest, item: Object, part: str, *, dry_run: bool) -> Object:
-    """Replace the object. Custom resources need a resource version, so a manifest without one gets the current one."""
+    """Replace the object. If the manifest has no resource version, use the current version, as custom resources need one."""
     if not item["metadata"].get("resourceVersion"):
         live = client.get(manifest.kind, manifest.name, manifest.namespace or None)
         item = apply_merge_patch(item, {"metadata": {"resourceVersion": live["metadata"]["resourceVersion"]}})

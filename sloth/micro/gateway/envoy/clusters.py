@@ -1,7 +1,7 @@
 """Builds Envoy's clusters, which are the upstreams to which Envoy sends requests.
 
-Endpoints stand in the clusters themselves. A file for each service (EDS) would take one inotify instance each, of which a
-user has 128: the 129th service would end the gateway.
+Endpoints are listed inline in the clusters. A file for each service (EDS) would use one inotify instance per service. A user has
+128 instances, so the 129th service would stop the gateway.
 """
 
 from __future__ import annotations

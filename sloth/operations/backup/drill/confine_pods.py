@@ -1,7 +1,7 @@
 """Phase: keep the backup's pods from escaping the drill cluster, before any pod can start.
 
-The copy's scheduler and controller manager elect their leaders with leases that they may not read. So they do nothing until
-this phase, once its policy is in force, gives them that right.
+The drill cluster's scheduler and controller manager have no permission to read their leader election leases. Both therefore stay
+idle until this phase grants the permission, after the admission policy is in force.
 """
 
 from __future__ import annotations

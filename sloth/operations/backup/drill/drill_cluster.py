@@ -46,7 +46,10 @@ class DrillCluster:
 
     @property
     def name(self) -> str:
-        """A name that no user would choose. It is the same for each drill, so a drill finds what a killed drill has left."""
+        """The drill cluster's name, which no user would choose.
+
+        Every drill uses the same name, so that a drill finds the leftovers of a killed drill.
+        """
         return f"drill-{hashlib.sha256(os.fsencode(self.home)).hexdigest()[:12]}"
 
     @property
@@ -61,7 +64,7 @@ class DrillCluster:
     def certificate(self) -> Path:
         """The file with the client certificate and its key.
 
-        The API's port requires it, because the drill cluster accepts logins that production has since revoked.
+        The API's port requires this certificate, because the drill cluster accepts logins that production has since revoked.
         """
         return self.folder / "entry.pem"
 

@@ -1,6 +1,7 @@
 """Builds the spec of a drill cluster: one isolated local node, with the settings that the backup's data needs.
 
-Fields are taken by name. So none that reaches outside, such as backups, DNS, links or commands for hosts, is ever copied.
+Only explicitly named fields are copied. Fields that affect outside systems, such as backups, DNS, links or commands for hosts,
+are therefore never copied.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Determines which pods could escape from a drill cluster, whose node is a container on this machine's kernel.
 
-The rule is here twice: in Python, to name such pods, and as the admission policy that refuses them. A test compares both.
+The rule is implemented twice: in Python, to list such pods, and as the admission policy that rejects such pods. A test compares
+the two implementations.
 """
 
 from __future__ import annotations

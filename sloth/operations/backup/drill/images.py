@@ -25,7 +25,7 @@ class NoImage(Exception):
 
 @dataclass(frozen=True)
 class ImageFile:
-    """An archive, and the name that the image has in it."""
+    """A container image archive, and the image's name inside the archive."""
 
     path: str
     sha256: str

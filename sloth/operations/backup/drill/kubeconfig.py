@@ -1,7 +1,8 @@
-"""Phase: write the kubeconfig of a drill cluster, with credentials that the real cluster refuses.
+"""Phase: write the kubeconfig of a drill cluster, with credentials that the real cluster rejects.
 
-The copy has the real cluster's keys, so any certificate of it would open both. A token names its service account's uid,
-and an API server accepts it only while it has that account (kubernetes.io, "Managing Service Accounts").
+The drill cluster has the real cluster's keys, so a client certificate would give access to both clusters. A token contains the
+uid of a service account, and an API server accepts the token only while that account exists in its cluster (kubernetes.io,
+"Managing Service Accounts").
 """
 
 from __future__ import annotations
@@ -59,7 +60,10 @@ class WriteKubeconfig:
 
 
 def create_token(client: Client, name: str) -> Secret:
-    """Create an administrator's account, which is new and so in no other cluster, and return its token. Raises ApiError."""
+    """Create a service account with administrator permissions, and return a token for the account.
+
+    The account is new, and so exists in no other cluster. Raises ApiError.
+    """
     account = {"name": name, "namespace": _NAMESPACE}
     client.create({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account})
     binding = {

@@ -17,7 +17,7 @@ _TITLES: dict[State, str] = {"passed": "came back", "not-drilled": "not drilled"
 
 @dataclass(frozen=True)
 class Check:
-    """The result for one thing, such as `claim shop/orders`."""
+    """The result of a drill's check of one object, such as `claim shop/orders`."""
 
     kind: str
     name: str
@@ -86,7 +86,7 @@ class DrillResult:
         }
 
     def describe(self, drill: LastDrill) -> list[str]:
-        """Return all checks by their state, the worst last, and a summary."""
+        """Return the report's lines: all checks grouped by state, with the worst state last, followed by a summary."""
         lines = []
         for state, title in _TITLES.items():
             listed = [f"  {check}" for check in self.checks if check.state == state]

@@ -44,7 +44,10 @@ _POD_LINES = f'{{range .items[*]}}{{.metadata.namespace}} {{.metadata.name}} {{{
 
 @dataclass(frozen=True)
 class FindUnmanagedPods:
-    """Find the pods that no built-in controller creates again. Kubernetes deletes them a minute after their nodes."""
+    """Find the pods that no built-in controller recreates.
+
+    Kubernetes deletes these pods a minute after their nodes are deleted.
+    """
 
     distribution: Distribution
     owners: set[Key] = field(default_factory=set)
@@ -156,7 +159,7 @@ def _build_result_key(judgement: Judgement) -> tuple[str, str, str, float]:
 
 
 def _adapt_workloads(workloads: Sequence[Workload], present: Collection[str], client: Client, _say: object) -> bool:
-    """Let Deployments run one pod, and pods use the images that the node has. Return whether anything changed."""
+    """Patch Deployments to run one pod, and pods to use the images on the node. Return whether anything changed."""
     changed = False
     for workload in workloads:
         patch = _choose_patch(workload, present) if workload.item else {}

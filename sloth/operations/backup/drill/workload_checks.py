@@ -39,9 +39,10 @@ class Key(NamedTuple):
 
 @dataclass(frozen=True)
 class Workload:
-    """A workload and its pods. `item` is empty unless it is a Deployment, StatefulSet or DaemonSet.
+    """A workload and its pods.
 
-    `held`: why its pods are refused.
+    `item` is empty unless the workload is a Deployment, StatefulSet or DaemonSet. `held` is the reason why the workload's pods
+    are rejected.
     """
 
     key: Key

@@ -130,7 +130,7 @@ def _open_follower(context: RunContext, cluster: Cluster, location: BackupLocati
 
 @contextmanager
 def _stop_job_on_failure(follower: BackupJobFollower) -> Iterator[None]:
-    """End the job if the block fails, so that its workloads run again at once."""
+    """Stop the backup job if the `with` block fails, so that the workloads that the job stopped restart immediately."""
     try:
         yield
     except BaseException:

@@ -1,4 +1,4 @@
-"""Phases: prepare the job before etcd's snapshot, and start it afterwards."""
+"""Phases: prepare the volume backup job before the etcd snapshot, and start the job after the snapshot."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class Selection:
 
 @dataclass
 class PrepareJob:
-    """A phase that installs the job and asks it for its volumes, unless an earlier job is still running."""
+    """A phase that installs the backup job and lists the volumes to back up, unless an earlier job is still running."""
 
     distribution: Distribution
     wanted: BackupVolumesSpec
@@ -102,9 +102,9 @@ class StartJob:
         return (yield from check_upload_route(self.route))
 
     def _prepare_nodes(self, cluster: Cluster) -> Generator[PhaseRequest, Any, tuple[Cluster, list[Node]]]:
-        """Prepare the nodes, and return those that serve volumes.
+        """Prepare the nodes, and return the nodes that serve volumes to the backup job.
 
-        The volumes of any other node are missing from the backup, and no workload is stopped for them.
+        The volumes of any other node are missing from the backup, and no workload is stopped for those volumes.
         """
         nodes = [
             node for node in cluster.answering if self.selection.needs(node.name) or self._must_restart_workloads(node, cluster)

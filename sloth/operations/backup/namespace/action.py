@@ -52,7 +52,7 @@ _CREDENTIALS = ("ServiceAccount", "Secret")
 
 @dataclass(frozen=True, kw_only=True)
 class Request:
-    """What the user has asked for."""
+    """The user's arguments for the restore of a namespace."""
 
     namespace: str
     backup: str = ""

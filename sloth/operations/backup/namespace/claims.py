@@ -59,7 +59,7 @@ class Claims:
                 entry.fail(result.problem)
 
     def release_volumes(self, client: Client) -> None:
-        """Let the retained volumes bind again. Each stays reserved for the name of its claim. Raises ApiError."""
+        """Allow the retained PersistentVolumes to bind again. Each volume stays reserved for its PVC's name. Raises ApiError."""
         for entry in self.retained:
             meta = entry.saved["metadata"]
             claim = {"namespace": meta["namespace"], "name": meta["name"], "uid": None, "resourceVersion": None}

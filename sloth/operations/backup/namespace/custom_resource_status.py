@@ -1,8 +1,8 @@
 """Creates a custom resource and its status in one request, so that no operator sees the resource without its status.
 
-A creation drops the status only in the versions that have the status subresource (kubernetes.io, "Extend the Kubernetes API
-with CustomResourceDefinitions"). So the kind's definition gets a further version without it, for the time of the writing.
-docs/decisions/0073-one-namespace.md has the alternatives.
+On creation, the API server drops the status only in CRD versions that have the status subresource (kubernetes.io, "Extend the
+Kubernetes API with CustomResourceDefinitions"). The CRD therefore gets a temporary version without that subresource while the
+resources are written. docs/decisions/0073-one-namespace.md describes the alternatives.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ def _forget_version(item: Object) -> Object:
 def _patch_with_retry(
     client: Client, resource: Resource, namespace: str, name: str, make_patch: Callable[[Object], Object]
 ) -> None:
-    """Read the object and send the merge patch for it; again, if somebody changes it in between. Raises ApiError."""
+    """Read the object and send a merge patch. Retry if the object has changed in between. Raises ApiError."""
     for tries_left in reversed(range(_TRIES)):
         [item] = client.look_up([(resource, namespace, name)])
         patch = make_patch(item) if item else {}

@@ -28,7 +28,10 @@ _CREATED_FIRST = ("ServiceAccount", "Secret", "ConfigMap", "Role", "RoleBinding"
 
 
 def kind_of(item: Object) -> str:
-    """Return the kind of a built-in object, and `KIND.GROUP` of a custom one: Knative's Service is no Service."""
+    """Return `KIND` for a built-in object, and `KIND.GROUP` for a custom resource.
+
+    The group distinguishes Knative's Service, for example, from the built-in Service.
+    """
     group = item["apiVersion"].rpartition("/")[0]
     is_built_in = "." not in group or group.removesuffix(".k8s.io") in ("networking", "rbac.authorization", "discovery")
     return str(item["kind"]) if is_built_in else f"{item['kind']}.{group}"

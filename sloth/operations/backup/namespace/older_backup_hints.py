@@ -1,4 +1,7 @@
-"""Describes what older backups have that the chosen backup lacks: after a loss, the schedule backs up only what is left."""
+"""Describes the data that older backups contain and the chosen backup lacks.
+
+After a data loss, scheduled backups contain only the remaining data.
+"""
 
 from __future__ import annotations
 

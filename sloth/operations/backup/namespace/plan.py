@@ -43,7 +43,7 @@ _AS_IT_WAS = "as-it-was"  # the addons' manifests/ranges.yaml admit a Service wi
 
 @dataclass(kw_only=True, eq=False)
 class Entry:
-    """One saved object, and what becomes of it."""
+    """One object from the backup, and the action that the restore takes for the object."""
 
     saved: Object = field(repr=False)
     action: Action
@@ -92,7 +92,7 @@ class Plan:
 
     @property
     def has_work(self) -> bool:
-        """Whether there is an object to write, or one that an earlier run has left unfinished."""
+        """Whether any object must be written, or was left unfinished by an earlier restore."""
         return any(
             entry.action in ("create", "overwrite") or (entry.live and UNFINISHED in labels_of(entry.live))
             for entry in self.entries
@@ -152,10 +152,10 @@ def build_request(entry: Entry, manifest: Object) -> Request:
 
 
 def _encode_as_go(manifest: Object) -> bytes:
-    """Encode as Go's encoding/json does.
+    """Encode a manifest as JSON exactly as Go's encoding/json does.
 
-    The server keeps a ControllerRevision's immutable `data` byte for byte, and encodes it again in every patch. With other bytes,
-    its StatefulSet could never adopt it, and would create no pod.
+    The API server stores a ControllerRevision's immutable `data` byte for byte, and re-encodes the data in every patch. With
+    different bytes, the StatefulSet could never adopt the ControllerRevision, and would create no pod.
     """
     return json.dumps(manifest, sort_keys=True, separators=(",", ":"), ensure_ascii=False).translate(_GO_ESCAPES).encode()
 
@@ -179,9 +179,9 @@ def _compare_with_live(client: Client, entries: Sequence[Entry], *, overwrite: b
 
 
 def _find_definitions(client: Client, entries: Sequence[Entry]) -> None:
-    """Set each entry's CustomResourceDefinition, if a version can be added to it.
+    """Set each entry's CustomResourceDefinition (CRD), if a temporary version can be added to the CRD.
 
-    A kind of an aggregated API has no definition, and a conversion webhook knows only its own versions.
+    A kind of an aggregated API has no CRD, and a conversion webhook knows only its own versions.
     """
     names = sorted({locate_entry(entry)[0].full_name for entry in entries})
     found = client.look_up((client.resource(DEFINITIONS), "", name) for name in names)
@@ -200,7 +200,7 @@ def _normalize_for_comparison(manifest: Object) -> Object:
 
 
 def _without_addresses(manifest: Object) -> Object:
-    """Drop a Service's immutable addresses; the server keeps those that it has."""
+    """Remove the immutable addresses from a Service's manifest. The API server keeps the live Service's addresses."""
     if kind_of(manifest) != "Service" or manifest["spec"].get("clusterIP") == "None":
         return manifest
     allocated = ("clusterIP", "clusterIPs", "healthCheckNodePort")
@@ -227,10 +227,10 @@ def _find_changed_releases(client: Client, namespace: str, releases: Sequence[En
 
 
 def _stop_partial_rollout(entry: Entry) -> str:
-    """Give no replicas to a StatefulSet whose partition held a rollout back, and return a note; "" for any other object.
+    """Set the replicas to 0 for a StatefulSet whose partition held a rollout back, and return a note for the user.
 
-    A new StatefulSet has no current revision, so all its pods would start the new version on the old one's data. Writing the
-    status does not help: at 0 replicas its controller completes the rollout at once.
+    Returns "" for any other object. A new StatefulSet has no current revision, so all pods would start the new version on the old
+    version's data. Writing the status does not help, because at 0 replicas the controller completes the rollout immediately.
     """
     if kind_of(entry.saved) != "StatefulSet":
         return ""

@@ -45,7 +45,7 @@ def list_failures(saved: SavedNamespace, plan: Plan) -> list[str]:
 
 
 def list_notes(saved: SavedNamespace, plan: Plan) -> list[str]:
-    """List what is not as it was in the backup, although nothing has failed."""
+    """List the ways in which the restored namespace differs from the backup, apart from failures."""
     backup = saved.manifest.name
     notes = [f"{entry.name}: {entry.note}" for entry in plan.entries if entry.note and entry.action not in ("omit", "fail")]
     notes += plan.earlier

@@ -29,7 +29,7 @@ _REFERENCES = {
 
 @dataclass(frozen=True, kw_only=True)
 class SavedNamespace:
-    """A namespace as a backup has it."""
+    """A namespace and its objects, as stored in a backup."""
 
     manifest: Manifest
     namespace: Object = field(repr=False)

@@ -1,7 +1,8 @@
-"""Writes a plan's objects to the cluster.
+"""Writes the objects of a restore plan to the cluster.
 
-Each is created without owners and with a label. `finish_restore` gives it the new uids of its owners and its former field
-managers, and takes the label off, so a second run knows what an interrupted one has left.
+Each object is created without owners and with a label that marks the object as unfinished. `finish_restore` sets the owners' new
+uids, restores the former field managers and removes the label. A second run can therefore find the objects that an interrupted
+run left unfinished.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _ADDRESSES = ("clusterIP", "clusterIPs")
 
 
 def begin_restore(client: Client, namespace: Entry, backup: str) -> None:
-    """Create the Namespace, and note on it which backup it is restored from. Raises ApiError."""
+    """Create the Namespace, and annotate the Namespace with the name of the backup being restored. Raises ApiError."""
     meta = namespace.manifest["metadata"]
     manifest = {**namespace.manifest, "metadata": {**meta, "annotations": {**meta.get("annotations", {}), UNFINISHED: backup}}}
     if namespace.action == "keep":
@@ -40,7 +41,10 @@ def begin_restore(client: Client, namespace: Entry, backup: str) -> None:
 
 
 def write_all(client: Client, entries: Iterable[Entry]) -> None:
-    """Write each entry, or mark it as failed. A refused entry is retried after the other entries, which it may need."""
+    """Write each entry's object, or mark the entry as failed.
+
+    A rejected object is retried after the other objects, because the object may depend on them.
+    """
     refused = [entry for entry in entries if _needs_writing(entry) and _try_writing(client, entry)]
     for entry in refused:
         problem = _try_writing(client, entry)
@@ -106,7 +110,7 @@ def _resolve_write_conflict(client: Client, entry: Entry) -> None:
 
 
 def _drop_taken_ips_and_ports(entry: Entry, error: ApiError) -> bool:
-    """Drop the address or port of a Service that the server refuses to allocate. Returns whether there was one."""
+    """Drop a Service's address or port that the API server refuses to allocate. Return whether anything was dropped."""
     before = entry.manifest["spec"]
     spec = deepcopy(before)
     lost = []

@@ -29,7 +29,7 @@ _BLOCK = 1 << 20  # bytes
 
 @dataclass(frozen=True)
 class Program:
-    """A program in the local mirror: a file of its own, or `member` of an image."""
+    """A program in the local mirror: either a standalone file, or the file `member` inside a container image."""
 
     name: str
     file: Path

@@ -1,4 +1,7 @@
-"""Reads the objects of a snapshot. etcd's keys say which objects exist and the API server reads them, so none is missed."""
+"""Reads the Kubernetes objects in an etcd snapshot.
+
+The objects are listed from etcd's keys and read through the API server, so that no object is missed.
+"""
 
 from __future__ import annotations
 

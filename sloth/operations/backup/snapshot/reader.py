@@ -1,6 +1,6 @@
-"""Opens backups in `reader.sh`: on a control-plane node, or on this machine if the cluster is gone.
+"""Opens backups with the script `reader.sh`, on a control-plane node, or on this machine if the cluster is gone.
 
-Decrypted data goes straight to the script, which deletes it when sloth ends, however that happens.
+Decrypted data goes straight to the script. The script deletes the data when sloth exits for any reason.
 """
 
 from __future__ import annotations
@@ -93,7 +93,7 @@ class Reader:
         self._ask(f"start_server {self.context.loaded.spec.network.services}")
 
     def _read_encryption(self, manifest: Manifest) -> bytes:
-        """Return the keys of Secrets as they were at the time of the backup: the cluster may have other ones by now."""
+        """Return the Secrets' encryption keys from the time of the backup. The cluster's current keys may differ."""
         distribution = registry.distribution(manifest.distribution)
         read_file = _make_tar_reader(self._ask("print_files"))
         if isinstance(distribution, KeepsSecretKeys):
@@ -142,7 +142,7 @@ def open_reader(context: RunContext, location: BackupLocation, newest: Manifest)
 
 
 def _find_server(context: RunContext, newest: Manifest) -> tuple[Cluster | None, str]:
-    """Return the cluster if one of its control-plane nodes can read the backup, or else why none can."""
+    """Return the cluster if a control-plane node can read the backup. Otherwise return the reason why no node can."""
     if not any(known.joined for known in context.record.nodes.values()):
         return None, "the cluster has no nodes"
     try:
@@ -188,7 +188,7 @@ def write_script(root: str, etcd: tuple[str, str], server: tuple[str, str]) -> s
 
 
 def _make_tar_reader(archive: bytes) -> Callable[[str], bytes]:
-    """Return a function that reads a path from `files.tar`; b"" if it is not in it."""
+    """Return a function that reads a path from `files.tar`. The function returns b"" for a missing path."""
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
         contents = {f"/{entry.name}": stream.read() for entry in tar if entry.isfile() and (stream := tar.extractfile(entry))}
     return lambda path: contents.get(path, b"")

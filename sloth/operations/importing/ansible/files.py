@@ -108,9 +108,9 @@ def _list_files(path: Path) -> Iterator[Path]:
 
 
 def _find_playbook_variables(folder: Path) -> Iterator[Setting]:
-    """Yield the variable directories beside a playbook, usually one or two levels up.
+    """Yield the variable directories next to a playbook, usually one or two levels above the inventory.
 
-    Whether they apply depends on the Ansible run.
+    Whether these variables apply depends on how Ansible is run.
     """
     why = "only variables beside the inventory are read; copy these there if your playbook uses them"
     for parent in folder.resolve().parents[:2]:

@@ -69,7 +69,7 @@ def _read_assignment(text: str, where: Setting) -> tuple[str, Setting]:
 
 
 def read_literal(text: str) -> Any:
-    """Read a text as a Python literal if it is one, as Ansible does."""
+    """Parse the text as a Python literal, as Ansible does. Return any other text unchanged."""
     try:
         with warnings.catch_warnings(action="ignore"):
             value = ast.literal_eval(text)

@@ -170,9 +170,10 @@ def _import_control_plane(draft: Draft, config: Setting) -> None:
 
 
 def _import_pod_network(draft: Draft, provider: Setting, helm: Setting) -> Setting | None:
-    """Choose the pod network, and return the chart that it replaces.
+    """Choose the pod network, and return the Helm chart that the pod network replaces.
 
-    Such a chart cannot stay: ordinary addons wait for Ready nodes, and its values name the old cluster's API and ranges.
+    Such a chart cannot be kept: ordinary addons wait for Ready nodes, and the chart's values contain the old cluster's API
+    address and ranges.
     """
     chart = next(filter(_detect_pod_network, helm["charts"]), None) if provider.text == "custom" else None
     if chart is None:

@@ -32,7 +32,7 @@ _FEATURES = {
 
 
 def matches_format(inventory: Inventory) -> bool:
-    """Whether the inventory has servers of K3s. The names of its groups alone are too common to tell."""
+    """Return whether the inventory has K3s servers. The group names alone are too common to identify the format."""
     names = [*inventory.groups, *(setting.name for setting in inventory.definitions)]
     return bool(inventory.list_hosts(*_SERVERS)) and any("k3s" in name for name in names)
 

@@ -89,7 +89,10 @@ def find_project_python(project: Project, lock: Path | None) -> ProjectPython:
 
 
 def _resolve_pin(project: Project, pin: str) -> list[str]:
-    """Return the minor versions that a request such as `cp312` means, oldest first; none for a path or an environment's name."""
+    """Return the Python minor versions that match a pin such as `cp312`, oldest first.
+
+    The list is empty if the pin is a path or an environment's name.
+    """
     if not pin:
         return []
     if minor := _parse_minor(pin):  # it may be newer than all that uv knows

@@ -1,4 +1,7 @@
-"""Keeps each locked library on its index. When uv locks again, it takes a name from any index that this machine knows."""
+"""Keeps each locked library on its original package index when the lock file is renewed.
+
+Otherwise uv would take a package of the same name from any index that is configured on this machine.
+"""
 
 from __future__ import annotations
 

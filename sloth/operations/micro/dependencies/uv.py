@@ -1,4 +1,4 @@
-"""Runs uv, with the package sources that the user has given to pip."""
+"""Runs uv with the package indexes that the user has configured for pip."""
 
 from __future__ import annotations
 
@@ -101,9 +101,10 @@ def find_lock(folder: Path) -> Path | None:
 
 
 def configure_uv(folder: Path, lock: Path | None = None) -> Uv:
-    """Return a uv runner with pip's settings. uv reads none of them, so it would ask the public index for a private package.
+    """Return a uv runner that uses pip's settings.
 
-    A current lock has chosen its sources: pip's count only if it names them. Raises MachinesError.
+    uv does not read pip's settings, and so would ask the public index for a private package. If the lock file is current, pip's
+    sources are used only if the lock file names them. Raises MachinesError.
     """
     complete = _apply_pip_settings(folder, None)
     if not lock or (narrowed := _apply_pip_settings(folder, lock)) == complete:

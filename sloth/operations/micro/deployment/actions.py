@@ -198,9 +198,9 @@ def _finish_jetstream_move(
 def _create_objects(
     release: Release, target: Target, home: Home, shared: gateway.InstalledGateway | None
 ) -> tuple[list[Object], gateway.InstalledGateway | None]:
-    """Return the release's Kubernetes objects, and the gateway that will serve them.
+    """Return the release's Kubernetes objects, and the gateway that will serve the release.
 
-    Behind another project's gateway, services trust what that trusts, unless they have an issuer of their own.
+    Behind another project's gateway, services trust that gateway's token issuer, unless the services have their own issuer.
     """
     settings, keys = release.gateway, []
     if release.issues_tokens:

@@ -1,4 +1,7 @@
-"""Decides which broker a deployment gets. The cluster's objects are the only record of a move, so any deploy continues it."""
+"""Chooses the event broker of a deployment.
+
+The progress of a migration between brokers is recorded only in the cluster's objects, so any deploy continues the migration.
+"""
 
 from __future__ import annotations
 
@@ -61,9 +64,10 @@ def choose_broker(release: Release, target: Target) -> OwnBroker | None:
 
 
 def choose_exported_broker(release: Release, earlier: str | None = None) -> OwnBroker | None:
-    """Choose without a cluster. `earlier` is the text of the replaced chart, "" for a new chart, or None for manifests.
+    """Choose the broker for an export, without access to a cluster.
 
-    Raises ConfigError if the export may be applied over a plain server, whose events would be lost without a move.
+    `earlier` is the text of the replaced chart, "" for a new chart, or None for manifests. Raises ConfigError if the export might
+    be applied over a plain NATS server, whose events would be lost without a migration.
     """
     project, wanted = release.project.name, release.settings.jetstream
     if not release.has_nats:
@@ -100,10 +104,10 @@ def _plan_broker_claim(release: Release, claim: Object | None) -> OwnBroker:
 
 
 def _require_resizable(release: Release, target: Target, claim: Object, size: str) -> None:
-    """Raise ConfigError unless the claim can be resized to `size`.
+    """Raise ConfigError unless the PVC can be resized to `size`.
 
-    The API server decides, because it knows the class even if a tenant may not read it. Its 403 response looks like a missing
-    permission.
+    The API server decides, because the server knows the storage class even if a tenant may not read the class. The server's 403
+    response looks like a missing permission.
     """
     name, present = claim["metadata"]["name"], claim["spec"]["resources"]["requests"]["storage"]
     if parse_quantity(size) == parse_quantity(present):
@@ -197,9 +201,9 @@ def is_move_cleanup(change: dict[str, Any], project: str, broker: OwnBroker | No
 
 
 def refuse_lost_events(release: Release, changes: Sequence[dict[str, Any]], *, is_allowed: bool) -> None:
-    """Raise UsageError if a deploy would delete the broker's claim without consent.
+    """Raise UsageError if a deploy would delete the broker's PVC without the user's consent.
 
-    `--yes` is not enough, because scripts pass it to every version, even an old one.
+    `--yes` is not enough, because scripts pass that flag when deploying any version, even an old version.
     """
     lost = [loss["text"] for each in changes if each["kind"] == CLAIM for loss in each["losses"]]
     text = "\n  ".join(["The waiting and failed events are deleted:", *lost])

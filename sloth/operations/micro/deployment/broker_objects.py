@@ -70,7 +70,7 @@ def create_broker(release: Release, home: Home, broker: OwnBroker) -> list[Objec
 
 
 def create_mover_init_container(home: Home) -> Object:
-    """Return the init container that keeps a new pod from replacing an old one that still holds events."""
+    """Return the init container that keeps a new pod from replacing an old pod that still holds events."""
     command = [*_MOVER, "await", event_mover_name(home.project), str(SERVICE_PORT)]
     return home.create_container("await-event-mover", "services", command, cpu="10m", memory="64Mi")
 

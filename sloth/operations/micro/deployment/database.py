@@ -1,4 +1,7 @@
-"""Deploys a project's database from the template `postgres`. The claim is kept, and the password is in no manifest set."""
+"""Deploys a project's database from the template `postgres`.
+
+The database's PVC is kept, and the password is not part of any manifest set.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +81,7 @@ def plan_database(release: Release, target: Target, home: Home) -> list[dict[str
 
 
 def create_password(target: Target, project: str, namespace: str, database: str) -> None:
-    """Create the database's Secret, unless it has one. Raises SlothError."""
+    """Create the Secret with the database's password, unless the Secret exists. Raises SlothError."""
     postgres.create_password(database, namespace, target.client, {PROJECT_LABEL: project})
 
 

@@ -1,6 +1,6 @@
-"""The versions that `sloth micro rollback` goes back to: copies of the services' objects, in one ConfigMap.
+"""Stores the versions for `sloth micro rollback`, as copies of the services' objects in one ConfigMap.
 
-ReplicaSets are not enough. They lack removed services, and do not say which revisions ran together.
+ReplicaSets are not enough, because ReplicaSets lack removed services and do not record which revisions ran together.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def select_versioned_objects(objects: Iterable[Object]) -> list[Object]:
 
 
 def to_restorable_manifest(live: Object) -> Object:
-    """Return a manifest that brings the object back, also after its deletion."""
+    """Return a manifest that restores the live object, even after the object is deleted."""
     about = {key: value for key, value in live["metadata"].items() if key in ("name", "namespace", "labels")}
     if notes := {key: value for key, value in live["metadata"].get("annotations", {}).items() if key != REVISION_ANNOTATION}:
         about["annotations"] = notes

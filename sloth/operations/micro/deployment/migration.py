@@ -1,7 +1,8 @@
-"""The Job that runs a project's `migrate` before its pods are replaced.
+"""Builds and runs the Job that executes a project's `migrate` command before the project's pods are replaced.
 
-It is no member of the project's set, which is applied only afterwards. Its one name keeps two migrations from running at once.
-Every deploy runs it: only the database knows whether it was restored or emptied since the last.
+The Job is not in the project's manifest set, which is applied only afterwards. The Job's constant name prevents two migrations
+from running at once. Every deploy runs the Job, because only the database knows whether it was restored or emptied since the last
+deploy.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ def create_policy(home: Home, name: str, port: int, others: Sequence[Object] = (
 def create_gateway_policy(home: Home, ingress_namespace: str) -> Object:
     """Return the gateway's NetworkPolicy.
 
-    Only the ingress controller may call, because the gateway trusts its X-Forwarded-For.
+    Only the ingress controller may connect, because the gateway trusts the caller's X-Forwarded-For header.
     """
     return _create_allow_policy(
         home, GATEWAY, {pod.PORT: [build_namespace_peer(ingress_namespace)], pod.STATUS_PORT: [build_prometheus_peer()]}
@@ -68,9 +68,9 @@ def trusts_only_gateway_certs(release: Release, service: Described) -> bool:
 
 
 def get_prefix_owner_variable(release: Release, home: Home, name: str) -> dict[str, str]:
-    """Return the environment variable that lets an app serve the prefixes it owns.
+    """Return the environment variable that lets an app serve the URL prefixes that the app owns.
 
-    Only sloth's gateway closes the path of those prefixes to callers.
+    Only sloth's gateway blocks callers from the path of those prefixes.
     """
     if home.gateway_mark or (home.gateway_mark is None and allows_only_gateway(release)):
         return {OWNS_VARIABLE: home.gateway_mark or "1"}

@@ -1,7 +1,8 @@
-"""ASGI apps below a deployment's prefix, whose links can lead from staging to production.
+"""Checks ASGI apps that are served under a deployment's URL prefix, whose links can lead from staging to production.
 
-Starlette builds `request.url` from the scope's `path` alone, and apps use it both for links and for guards. With the prefix,
-as uvicorn's `--root-path` adds it, a check for `/admin` matches nothing. So the path has no prefix, and the user must agree.
+Starlette builds `request.url` from the scope's `path` alone, and apps use that URL both for links and for access checks. If the
+path included the prefix, as with uvicorn's `--root-path`, a check for `/admin` would match nothing. The path therefore has no
+prefix, and the user must accept the effect on links.
 """
 
 from __future__ import annotations

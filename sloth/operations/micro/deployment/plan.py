@@ -42,7 +42,7 @@ def compute_plan(target: Target, project: str, namespace: str, objects: Sequence
 
 
 def read_live_objects(target: Target, objects: Sequence[Object]) -> list[Object | None]:
-    """Return each object as the cluster has it, or None. Raises ApiError."""
+    """Return the live version of each object, or None for an object that is not found. Raises ApiError."""
     client = target.client
     return client.look_up(
         [(client.resource(each.resource), each.namespace, each.name) for each in map(build_inventory_entry, objects)]
@@ -79,7 +79,7 @@ def _refuse_foreign_objects(target: Target, project: str, namespace: str, object
 
 
 def _keep_earlier_routes(target: Target, item: Object, live: Object | None) -> Object:
-    """Keep on a Service the routes of an older sloth's pods, while such pods run or `rollout undo` can bring them back."""
+    """Keep a Service's routes for pods deployed by an older sloth, while such pods run or `rollout undo` can restore them."""
     if item["kind"] != "Service" or not live or not has_per_pod_routes(live):
         return item
     about, selector = live["metadata"], live["spec"]["selector"]

@@ -1,4 +1,4 @@
-"""Waits for a deployment's pods, and says why one does not start."""
+"""Waits for a deployment's pods to become ready, and explains why a pod does not start."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A project as it is about to be deployed: checked, with its settings and the options of the command."""
+"""Reads and validates a project for a deploy. The resulting `Release` holds the settings and the command's options."""
 
 from __future__ import annotations
 
@@ -123,7 +123,7 @@ def choose_namespace(project: Project, where: TargetOptions) -> str:
 
 
 def _read_gateway_settings(project: Project, namespace: str) -> GatewaySettings:
-    """Return the gateway's settings with what the project's domains imply. Raises ConfigError."""
+    """Return the gateway's settings, plus the settings implied by the project's domains. Raises ConfigError."""
     gateway, settings = read_settings(project.gateway), read_deploy_settings(project, namespace)
     hosts = dict(gateway.hosts)
     for name in (namespace, settings.namespace or project.name, *settings.namespaces):

@@ -1,4 +1,4 @@
-"""Determines which routes of a cluster's Services the gateway accepts, with the same function as the gateway's pilot."""
+"""Determines which routes of a cluster's Services the gateway accepts, using the gateway's own review function."""
 
 from __future__ import annotations
 

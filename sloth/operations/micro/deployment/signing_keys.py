@@ -1,6 +1,7 @@
 """Manages random token-signing keys in Secrets. Anyone who may read such a key can create tokens.
 
-A gateway without an issuer gets one, which no pod sees. A project that issues tokens gets one in each of its namespaces.
+A gateway without a token issuer gets a key that no pod can see. A project that issues tokens gets a key in each of its
+namespaces.
 """
 
 from __future__ import annotations

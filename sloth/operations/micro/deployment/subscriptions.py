@@ -27,7 +27,10 @@ _EXPLAIN = "sloth explain micro/stranded-events"
 
 
 def check_subscriptions(release: Release, target: Target, *, is_allowed: bool) -> None:
-    """Refuse to remove a handler for which events may wait, and warn of subscriptions without one. Raises SlothError."""
+    """Refuse to remove a handler that may have waiting events, and warn about subscriptions without a handler.
+
+    Raises SlothError.
+    """
     wanted = {build_consumer_name(*each) for service in release.services for each in service.handlers}
     project, namespace = release.project.name, release.namespace
     _check_handlers(release.options, target, project, namespace, wanted, has_nats=release.has_nats, is_allowed=is_allowed)

@@ -1,4 +1,4 @@
-"""The objects that every workload of a deployment has. Its pods meet the Pod Security Standard `restricted`."""
+"""Builds the Kubernetes objects that every workload has. The pods meet the Pod Security Standard `restricted`."""
 
 from __future__ import annotations
 
@@ -132,9 +132,9 @@ class Home:
 
 
 def create_probes(port: str | int, live: str, ready: str) -> Object:
-    """Return a container's probes.
+    """Return a container's startup, liveness and readiness probes.
 
-    They allow five minutes to start and a minute without a response, so that a busy node causes no restart.
+    The probes allow five minutes to start and a minute without a response, so that a busy node causes no restart.
     """
 
     def probe(path: str, every: int, failures: int) -> Object:

@@ -154,7 +154,10 @@ def _check_installed_packages(project: Project, packages: Sequence[resolve.Packa
 
 
 def _is_portable(about: Path, *, has_own_source: bool) -> bool:
-    """Return whether a build of this machine runs on the nodes. Only the user's own sources are trusted by their tag."""
+    """Return whether a package built on this machine also runs on the nodes.
+
+    The wheel's platform tag alone is trusted only for packages from the user's own sources.
+    """
     systems = re.findall(r"^Tag: .*-(any$|manylinux)", (about / "WHEEL").read_text("utf-8"), re.M)
     if has_own_source:
         return bool(systems)

@@ -29,7 +29,7 @@ _IN_DATABASE_FOLDERS = ("PG_VERSION", "ibdata1", "WiredTiger")  # of PostgreSQL,
 def select_project_files(folder: Path, warn: Callable[[str], None], databases: Sequence[str] = ()) -> dict[str, Path]:
     """Return the files for the image, by relative path. A symlink counts as its target, if the target is also selected.
 
-    `databases` are the paths of those that the project wants in its image. Raises UsageError.
+    `databases` holds the paths of the database files that the project wants in the image. Raises UsageError.
     """
     found: dict[str, Path] = {}
     links: list[Path] = []
@@ -88,9 +88,10 @@ def _matches_any_pattern(path: Path, patterns: Sequence[str]) -> bool:
 
 
 def _is_exported_manifest(path: Path) -> bool:
-    """Return whether a path is an exported manifest or chart. Exports name the image, so they must not change it.
+    """Return whether a path is an exported manifest or chart.
 
-    An empty YAML file counts, because the shell may be redirecting into it.
+    An export contains the image's name, so the export must not change the image. An empty YAML file counts, because the shell may
+    be redirecting an export into the file.
     """
     file = path / "Chart.yaml" if path.is_dir() else path
     if file.suffix not in (".yaml", ".yml") or not file.is_file():

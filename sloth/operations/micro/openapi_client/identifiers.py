@@ -1,4 +1,7 @@
-"""Converts an OpenAPI document's text to ASCII identifiers and literals, the only forms in which it enters generated code."""
+"""Converts text from an OpenAPI document to ASCII identifiers and literals.
+
+The document's text enters the generated code only in these two forms.
+"""
 
 from __future__ import annotations
 

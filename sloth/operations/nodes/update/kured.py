@@ -1,7 +1,7 @@
-"""Holds kured's lock during an update.
+"""Holds the lock of kured, the Kubernetes reboot daemon, during an update.
 
-A package asks for a reboot while dpkg still runs, so kured could reboot that node half way, or another one beside the batch.
-The lock's format is that of kubereboot/kured, pkg/daemonsetlock.
+A package requests a reboot while dpkg is still running. Without the lock, kured could reboot that node during the update, or
+another node in addition to the current batch. The lock's format follows kubereboot/kured, pkg/daemonsetlock.
 """
 
 from __future__ import annotations

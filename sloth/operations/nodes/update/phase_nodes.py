@@ -1,6 +1,7 @@
-"""Phases: download updates, then drain, update and reboot the nodes in turn.
+"""Phases: download updates, then drain, update and reboot the nodes batch by batch.
 
-The record says whose turn it is. What a node still needs is read from the node, so no reboot is repeated after a kill.
+The state records the current batch. A node's remaining work is read from the node, so no reboot is repeated after sloth is
+killed.
 """
 
 from __future__ import annotations
@@ -125,7 +126,10 @@ class UpdateNodes:
         return cluster
 
     def _check_quorum(self, cluster: Cluster, server: Node, names: Sequence[str]) -> Generator[PhaseRequest, Any, None]:
-        """Check etcd's quorum. `--accept-outage` covers a small control plane, but never one with failed members."""
+        """Check that etcd keeps its quorum while these nodes are down.
+
+        `--accept-outage` allows the outage of a small control plane, but never of a control plane with failed members.
+        """
         resume = self.request.resume_command
         for node in cluster.control_plane:
             if node.name not in names:

@@ -1,4 +1,4 @@
-"""Runs one batch of a rolling operation, with a drain before the work on the nodes and a health gate after it."""
+"""Runs one batch of a rolling operation: drains the nodes, runs the work, and waits until the nodes are healthy."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from sloth.phases.pod_security import warn_refused_workloads
 
 @dataclass(frozen=True)
 class RollingBatch:
-    """Takes nodes out of service and back into it, through the control-plane node `server`."""
+    """Takes a batch of nodes out of service and returns the nodes to service, through the control-plane node `server`."""
 
     distribution: Distribution
     server: Node

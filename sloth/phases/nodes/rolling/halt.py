@@ -22,7 +22,7 @@ class Halt:
     resume: str  # the command that resumes the operation
 
     def __call__(self, part: Generator[Any, Any, T]) -> Generator[Any, Any, T]:
-        """Run the part and return its result."""
+        """Run `part` and return its result. Convert a failure, except an interruption, into an error that halts the operation."""
         try:
             return (yield from part)
         except Interrupted:

@@ -150,7 +150,7 @@ def _discard_unused_copies(names: Sequence[str], cluster: Cluster) -> Work[None]
 
 
 def _move_volume_group(transfers: Sequence[Transfer], cluster: Cluster) -> PhaseRun:
-    """Copy all of a pod's volumes before switching any of them, because a pod cannot start with volumes on two nodes."""
+    """Copy all volumes of a pod before switching any volume to its copy. A pod cannot start with volumes on two nodes."""
     yield from _discard_unused_copies([transfer.move.volume.name for transfer in transfers], cluster)
     notes = []
     for transfer in transfers:
@@ -210,7 +210,10 @@ def _stop_transfers(transfers: Sequence[Transfer]) -> Work[None]:
 
 
 def _read_unused_volumes(moves: Sequence[VolumeMove], client: Client, _say: object) -> list[Object]:
-    """Read the PersistentVolumes. Raises StepError if the old node has a pod that uses one of them and could still start."""
+    """Read the PersistentVolumes of the moving volumes.
+
+    Raises StepError if a pod on the old node uses such a volume and could still start.
+    """
     for volume in (move.volume for move in moves if move.volume.bound):
         for pod in list_pods(client, volume):
             # An evicted pod still exists while its kubelet is down, but no kubelet will start it again.

@@ -73,7 +73,7 @@ class MovePlan:
     set_aside: list[Volume] = field(default_factory=list)  # the moving volumes' older data, which restores renamed
 
     def list_unmoved_volumes(self, volumes: Sequence[Volume]) -> list[Volume]:
-        """List the data that stays behind: those of `volumes` and of the directories in `set_aside` that have no planned move."""
+        """List the entries of `volumes` and the directories in `set_aside` that have no planned move."""
         moving = {move.volume.name for move in self.moves}
         return [
             volume for volume in {each.name: each for each in (*self.set_aside, *volumes)}.values() if volume.name not in moving
