@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Self
 from sloth.model.secret import mask
 
 if TYPE_CHECKING:
-    from sloth.model.waiver import Waiver
+    from sloth.model.overridable_refusal import Waiver
 
 # Their evidence is what `--yes` or `--allow-data-loss` would agree to, so none of it is cut or withheld.
 CONSENT_CODES = ("usage/no-terminal", "volumes/would-be-lost", "addons/data-loss", "recover/needs-decision")

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from importlib.metadata import EntryPoints
 
     from sloth.contracts.distribution import Distribution
-    from sloth.contracts.managed import Managed
+    from sloth.contracts.managed_service_plugin_base import Managed
     from sloth.contracts.provider import Provider
 
 Kind = Literal["providers", "distributions", "addons", "agents"]
@@ -104,7 +104,7 @@ def distribution(name: str) -> Distribution:
 
 def managed(name: str) -> Managed | None:
     """Return the distribution if it is a managed service, or None for other distributions and unknown names."""
-    from sloth.contracts.managed import Managed  # slow to import
+    from sloth.contracts.managed_service_plugin_base import Managed  # slow to import
 
     found = distribution(name) if name in names("distributions") else None
     return found if isinstance(found, Managed) else None

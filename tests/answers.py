@@ -2,7 +2,7 @@
 
 import re
 
-from sloth.runtime.terminal_user import TerminalUser
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
 
 
 def answer_questions(patch, agree=lambda _question: True):

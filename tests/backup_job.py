@@ -7,11 +7,11 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from sloth.backup.remove_systemd_timer import OWN
 from sloth.backup.scripts import JOB, MANUAL, RUN
-from sloth.backup.timer import OWN
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 from sloth.node_setup import state_copy
-from sloth.testing.host import FakeHost
+from sloth.testing.fake_host import FakeHost
 from tests.kube.workloads.conftest import eventually
 from tests.tools import system
 from tests.unit.commands.toy_state import folder_of

@@ -5,7 +5,7 @@ from functools import cache
 from importlib import import_module
 from pathlib import Path
 
-from sloth.cluster.command_requirements import COMPARE
+from sloth.cluster.up_and_plan_requirements import COMPARE
 
 ROOT = Path(__file__).resolve().parent.parent
 

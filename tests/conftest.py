@@ -15,11 +15,11 @@ import pytest
 import typer.testing
 from hypothesis.internal.conjecture import providers as hypothesis_providers
 
-from sloth.cluster.change import public_route
+from sloth.cluster.change import check_public_site_access
 from sloth.errors import ConnectError
-from sloth.model import secret, secret_variables
-from sloth.runtime import price_list
-from sloth.ssh.session import SshTransport
+from sloth.model import hide_secret_env_variables, secret
+from sloth.runtime import fetch_cloud_prices
+from sloth.ssh.step_batch_session import SshTransport
 from tests.goyaml import GoYaml
 from tests.runner.progress import stretch_alarm
 from tests.tools import require, system
@@ -42,7 +42,7 @@ for _name in ("GITHUB_ACTIONS", "GITHUB_TRIGGERING_ACTOR", "GITEA_ACTIONS", "GIT
 os.environ["LINODE_CONFIG"] = os.devnull  # not the developer's own login
 
 # `up` would look up the made-up domains of sites, and request them.
-public_route.resolve_hostname = lambda _name: []
+check_public_site_access.resolve_hostname = lambda _name: []
 
 # The command tree is the same for every call; building it takes 35 ms.
 typer.main.get_command = typer.testing._get_command = cache(typer.main.get_command)
@@ -115,10 +115,10 @@ def secrets_of_a_test_are_not_masked_in_the_next() -> Iterator[None]:
 @pytest.fixture(autouse=True)
 def passphrases_of_a_test_are_not_withheld_for_the_next() -> Iterator[None]:
     """A test that runs the command line's entry in this process moves them out of the environment, past `monkeypatch`."""
-    before = {name: os.environ[name] for name in secret_variables.VARIABLES if name in os.environ}
+    before = {name: os.environ[name] for name in hide_secret_env_variables.VARIABLES if name in os.environ}
     yield
-    os.environ.update({name: value for name, value in before.items() if name in secret_variables._withheld})
-    secret_variables._withheld.clear()
+    os.environ.update({name: value for name, value in before.items() if name in hide_secret_env_variables._withheld})
+    hide_secret_env_variables._withheld.clear()
 
 
 WITHOUT_HOSTS = tuple(
@@ -144,18 +144,20 @@ def made_up_hosts_are_not_dialled(request: pytest.FixtureRequest) -> Iterator[No
         yield
 
 
-def download_on_loopback(url, headers, real=price_list._download_json):
+def download_on_loopback(url, headers, real=fetch_cloud_prices._download_json):
     if not url.startswith("http://127.0.0.1:"):
         raise ConnectionRefusedError(url)
     return real(url, headers)
 
 
-price_list._download_json = download_on_loopback  # child processes have an attached plugin, and so ask no public list either
+fetch_cloud_prices._download_json = (
+    download_on_loopback  # child processes have an attached plugin, and so ask no public list either
+)
 
 
 @pytest.fixture(autouse=True)
 def prices_of_a_test_are_not_known_in_the_next() -> None:
-    price_list._known.clear()
+    fetch_cloud_prices._known.clear()
 
 
 @pytest.fixture(scope="session")

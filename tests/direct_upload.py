@@ -14,8 +14,8 @@ from types import SimpleNamespace
 
 from sloth.backup.catalogue import build_upload_settings
 from sloth.backup.names import build_volume_filename
+from sloth.backup.remove_systemd_timer import OWN
 from sloth.backup.scripts import RUN, render_parts_upload, render_template
-from sloth.backup.timer import OWN
 from sloth.model.spec import BackupSpec, ClusterSpec
 from tests.kube.workloads.conftest import eventually
 from tests.ports import free_port

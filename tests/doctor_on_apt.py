@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from sloth.operations.doctor import tool_checks
+from sloth.operations.doctor import docker_and_go_checks
 from sloth.operations.doctor.checks import Context, apply_fixes
 from tests.debian_sources import format_source
 
@@ -65,7 +65,7 @@ def fix_docker(release: str, root: Path) -> SimulatedSystem:
         (root / name).write_text(text)
     system = SimulatedSystem(providers=("local",), data_dir=root / "data", root=root, platform="linux", uid=0)
     apply_fixes(
-        lambda: [tool_checks.check_docker_cli(system), tool_checks.check_docker_running(system)],
+        lambda: [docker_and_go_checks.check_docker_cli(system), docker_and_go_checks.check_docker_running(system)],
         system.data_dir,
         say=print,
         ask=lambda _: True,

@@ -9,8 +9,8 @@ import time
 from contextlib import contextmanager, suppress
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.render import build_reference_scope, render_addon_manifests
-from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.addon_manager.render_manifest_templates import build_reference_scope, render_addon_manifests
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, build_cluster_facts
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests import tools
 from tests.ports import free_port

@@ -25,7 +25,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from sloth.model.versions import parse_version_numbers
+from sloth.model.kubernetes_version_rules import parse_version_numbers
 
 HUB, HUB_AUTH, HUB_BLOBS = "registry-1.docker.io", "auth.docker.io", "production.cloudflare.docker.com"
 MIRROR = "mirror.example.com"  # of any registry

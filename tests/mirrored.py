@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 
 
 def mirror() -> Path:

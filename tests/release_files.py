@@ -11,8 +11,8 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from sloth.artifacts.addon_file import describe_file_recipe, fetch_file
 from sloth.artifacts.blob_store import Store
+from sloth.artifacts.download_addon_manifests import describe_file_recipe, fetch_file
 from sloth.artifacts.http_download import Http, Refused
 from sloth.artifacts.mirror_layout import Variant
 from sloth.errors import MachinesError

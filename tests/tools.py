@@ -15,7 +15,7 @@ from typing import NoReturn
 import pytest
 
 from sloth.artifacts.build_from_source.debian_layer import write_layer
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from tests.debian_sources import KEYRING, debian_sources, read_host_release
 
 _ROOT = cache_dir().resolve() / "test-tools"  # read now: tests change the environment

@@ -7,11 +7,11 @@ import subprocess
 from functools import cache
 from tempfile import NamedTemporaryFile
 
-from sloth.backup.age_header import MAGIC
-from sloth.backup.node_files import install_age_and_zstd
-from sloth.backup.unpack import JOBS, PROGRAM
-from sloth.model.step import Do, Put, Result
-from sloth.node_setup.data_disks import _DEFAULT_ROOTS
+from sloth.backup.install_node_programs import install_age_and_zstd
+from sloth.backup.rewrap_age_header import MAGIC
+from sloth.backup.unpack_volume_on_node import JOBS, PROGRAM
+from sloth.model.node_step_types import Do, Put, Result
+from sloth.node_setup.wait_for_data_disks import _DEFAULT_ROOTS
 from tests.ports import free_port
 from tests.tools import system
 from tests.unit.commands import toy

@@ -1,7 +1,7 @@
 """Edited copies of the version data."""
 
-from sloth.versions.data import BUNDLED
-from sloth.versions.format import parse_data
+from sloth.versions.load_release_data import BUNDLED
+from sloth.versions.parse_versions_toml import parse_data
 
 OWN = parse_data(BUNDLED.read_bytes())
 MINOR = OWN.default_minor

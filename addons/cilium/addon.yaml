@@ -20,7 +20,7 @@ chart:
   routingMode: native
   ipv4NativeRoutingCIDR: ${cluster.pods}
   MTU: ${cluster.mtu}
-  enableIPv4Masquerade: false  # the unit sloth-pod-network does that; but see sloth/addon_manager/networking.py
+  enableIPv4Masquerade: false  # the unit sloth-pod-network does that; but see sloth/addon_manager/cilium_and_dns_cache_settings.py
   # Also without kube-proxy: Cilium serves host ports only where NodePorts listen, and ingress controllers need all addresses.
   cni: {chainingMode: portmap}
   hubble: {enabled: false}  # the chart would generate new certificates in every run

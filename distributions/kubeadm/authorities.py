@@ -1,4 +1,4 @@
-"""Replaces kubeadm's three certificate authorities in stages (sloth.certificates.ca_rotation).
+"""Replaces kubeadm's three certificate authorities in stages (sloth.certificates.ca_rotation_stages).
 
 Order and reasons: kubernetes.io, "Manual Rotation of CA Certificates". kubeadm signs with the first certificate in ca.crt and
 writes only that one into kubeconfigs: kubernetes/kubernetes, cmd/kubeadm/app/util/pkiutil and phases/certs/renewal. The

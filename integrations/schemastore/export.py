@@ -11,8 +11,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from sloth.config.check import build_published_schema
 from sloth.config.starter_specs import list_spec_templates, render_starter_spec
+from sloth.config.validate_spec import build_published_schema
 
 Schema = dict[str, Any]
 NAME = "sloth-kubernetes"

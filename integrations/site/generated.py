@@ -14,7 +14,7 @@ from typer.main import get_command
 
 from sloth.addon_manager.definition import catalogue
 from sloth.addon_manager.reference_docs import render_reference_section
-from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.help import format_subcommand_help, overview
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app

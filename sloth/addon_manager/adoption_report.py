@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from sloth.addon_manager.adoption import Adoption
-from sloth.addon_manager.helm_releases import RELEASE
-from sloth.addon_manager.release_identity import ReleaseIdentity
-from sloth.addon_manager.render import KEEP, LABEL, WORKLOADS
-from sloth.kube.applying.inventory import PART_OF
-from sloth.kube.applying.plan import Change
+from sloth.addon_manager.helm_release_ownership import ReleaseIdentity
+from sloth.addon_manager.helm_revision_store import RELEASE
+from sloth.addon_manager.plan_helm_release_adoption import Adoption
+from sloth.addon_manager.render_manifest_templates import KEEP, LABEL, WORKLOADS
+from sloth.kube.applying.apply_set_members import PART_OF
+from sloth.kube.applying.plan_types import Change
 from sloth.model.addon_plan import AddonLoss
 
 _MARKS = (f"metadata.labels.{LABEL}", f"metadata.labels.{PART_OF}", f"metadata.annotations.{KEEP}")

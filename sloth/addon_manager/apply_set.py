@@ -13,20 +13,20 @@ from functools import partial
 from textwrap import indent
 from typing import TYPE_CHECKING, TypeVar
 
+from sloth.addon_manager.helm_release_ownership import ReleaseIdentity
+from sloth.addon_manager.manifest_source_protocols import Object, Say, with_changes
 from sloth.addon_manager.object_lookup import fetch_live_objects
-from sloth.addon_manager.release_identity import ReleaseIdentity
-from sloth.addon_manager.render import LABEL, MARKER_SUFFIX, RELEASE_NAME, RELEASE_NAMESPACE
-from sloth.addon_manager.source import Object, Say, with_changes
-from sloth.addon_manager.update_strategy import is_strategy_rejected, with_strategy_type
+from sloth.addon_manager.render_manifest_templates import LABEL, MARKER_SUFFIX, RELEASE_NAME, RELEASE_NAMESPACE
+from sloth.addon_manager.restore_workload_update_strategy import is_strategy_rejected, with_strategy_type
 from sloth.errors import KubernetesError, ManyErrors, SlothError, flat
 from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.inventory import Entry
-    from sloth.kube.applying.plan import Change
-    from sloth.kube.applying.proposal import Proposal
-    from sloth.kube.applying.redact_secrets import Seal
+    from sloth.kube.applying.apply_set_members import Entry
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
+    from sloth.kube.applying.manifests_api_types import Proposal
+    from sloth.kube.applying.plan_types import Change
 
 # Words of notes that the plan of a deploy recognizes.
 ONLY_IMAGE = "only the image is deployed"
@@ -69,7 +69,7 @@ def list_helm_managers(objects: Sequence[Object], client: Client) -> list[str]:
 
 def read_set_members(addon: str, client: Client) -> list[Object]:
     """Return the existing objects of the addon's apply set. Raises ApiError."""
-    from sloth.kube.applying.inventory import members
+    from sloth.kube.applying.apply_set_members import members
 
     (parent,) = client.look_up([(client.resource("configmaps"), SET_NAMESPACE, get_apply_set_name(addon))])
     listed = []
@@ -96,8 +96,8 @@ def plan_apply_set(
     from sloth.addon_manager.data_loss_guard import (
         refuse_other_major,
     )  # these load sloth.kube, which `sloth validate` does without
-    from sloth.addon_manager.placeholders import without_filled_keys
-    from sloth.kube.applying.manifests import Manifest
+    from sloth.addon_manager.omit_controller_filled_fields import without_filled_keys
+    from sloth.kube.applying.parse_manifests import Manifest
 
     refuse_other_major(objects, client)
     items = [Manifest(item, describe_object_origin(addon, item)) for item in without_filled_keys(objects, client)]
@@ -149,7 +149,7 @@ def _get_marker_name(item: Object) -> str:
 
 def list_unencrypted_sets(client: Client) -> list[str]:
     """Return the addons' sets that have a revision which an earlier release has stored without encryption. Raises ApiError."""
-    from sloth.kube.applying.history import NOT_SEALED
+    from sloth.kube.applying.rollback_history import NOT_SEALED
 
     names = {
         part["metadata"]["name"].rpartition(".apply-")[0] for part in client.list("configmaps", SET_NAMESPACE, labels=NOT_SEALED)
@@ -162,8 +162,8 @@ def encrypt_stored_revisions(client: Client, seal: Seal) -> bool:
 
     Raises ApiError or CredentialsError.
     """
-    from sloth.kube.applying.history import seal_stored_apply
-    from sloth.kube.applying.plan import ApplySet
+    from sloth.kube.applying.plan_types import ApplySet
+    from sloth.kube.applying.rollback_history import seal_stored_apply
 
     names = list_unencrypted_sets(client)
     for name in names:
@@ -241,7 +241,7 @@ def refuse_takeover(
     objects that are annotated with the chart's release are exempt. `exclusive` lists the kinds for which any addon is refused an
     existing object.
     """
-    from sloth.kube.applying.inventory import has_keep_annotation
+    from sloth.kube.applying.apply_set_members import has_keep_annotation
 
     lines = []
     for entry, item in _find_foreign_objects(addon, plan, client) if plan.plan.before else ():
@@ -273,7 +273,7 @@ def _find_foreign_objects(addon: str, plan: Proposal, client: Client) -> list[tu
 
 def _has_addon_label(addon: str, item: Object) -> bool:
     """Return whether `item` has the addon's label, or else the label of the addon's set, which survives `helm upgrade`."""
-    from sloth.kube.applying.inventory import PART_OF, compute_apply_set_id
+    from sloth.kube.applying.apply_set_members import PART_OF, compute_apply_set_id
 
     labels = item["metadata"].get("labels") or {}
     return bool(
@@ -285,8 +285,8 @@ def _has_addon_label(addon: str, item: Object) -> bool:
 
 def _without_expired_jobs(addon: str, proposal: Proposal, client: Client, seal: Seal | None) -> Proposal:
     """Leave expired Jobs out of the changes. A Job past its `ttlSecondsAfterFinished` runs again only if its manifest changes."""
-    from sloth.kube.applying.history import read_public_objects
-    from sloth.kube.applying.plan import ApplySet
+    from sloth.kube.applying.plan_types import ApplySet
+    from sloth.kube.applying.rollback_history import read_public_objects
 
     created = {each.key for each in proposal.plan.before if each.uid}
 

@@ -17,10 +17,8 @@ import bcrypt
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-from sloth.addon_manager.generated_secrets import SecretKey
-from sloth.addon_manager.hooks import list_hook_events
-from sloth.addon_manager.object_lookup import get_object_identity, name_of
-from sloth.addon_manager.random_text import (
+from sloth.addon_manager.find_chart_generated_secrets import SecretKey
+from sloth.addon_manager.locate_random_values_in_text import (
     BCRYPT,
     RandomPart,
     decode_embedded_base64,
@@ -31,12 +29,14 @@ from sloth.addon_manager.random_text import (
     strip_shared_encoding,
     substitute_values,
 )
-from sloth.addon_manager.render import CONFIG, list_config_references
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.addon_manager.object_lookup import get_object_identity, name_of
+from sloth.addon_manager.render_manifest_templates import CONFIG, list_config_references
 from sloth.addon_manager.rendering_diff import format_field_path
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.run_helm_hooks import list_hook_events
 from sloth.kube.applying.field_diff import is_secret
+from sloth.kube.convert_secret_string_data import fold_string_data
 from sloth.kube.resource import format_object_title
-from sloth.kube.secret_data import fold_string_data
 
 _Path = tuple[str, ...]
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from sloth.addon_manager.hooks import list_hook_events
+from sloth.addon_manager.helm_release_ownership import ReleaseIdentity
+from sloth.addon_manager.manifest_source_protocols import Chart, Object, Rendering
 from sloth.addon_manager.object_lookup import assign_namespaces, fetch_live_objects, get_object_identity
 from sloth.addon_manager.patches import apply_addon_patches
-from sloth.addon_manager.release_identity import ReleaseIdentity
-from sloth.addon_manager.render import LABEL, with_addon_labels, with_config_digests
-from sloth.addon_manager.source import Chart, Object, Rendering
+from sloth.addon_manager.render_manifest_templates import LABEL, with_addon_labels, with_config_digests
+from sloth.addon_manager.run_helm_hooks import list_hook_events
 from sloth.errors import KubernetesError
 from sloth.model.spec import AddonSpec
 

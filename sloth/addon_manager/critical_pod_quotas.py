@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from sloth.addon_manager.render import with_addon_labels
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
 
 _CRITICAL = ["system-cluster-critical", "system-node-critical"]
 

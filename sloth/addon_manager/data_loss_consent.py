@@ -5,12 +5,12 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Collection, Sequence
 
-from sloth.addon_manager.source import Say
+from sloth.addon_manager.manifest_source_protocols import Say
 from sloth.errors import KubernetesError
 from sloth.model.addon_plan import AddonLoss, AddonLosses
-from sloth.model.cluster import Cluster
-from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.user import UNLISTED, is_unlisted_loss
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.shared_cli_flag_names import ALLOW_DATA_LOSS
+from sloth.model.user_interaction import UNLISTED, is_unlisted_loss
 
 _KEEP_VALUE = "To keep a value, give it to the addon in `secrets` or `values`."
 

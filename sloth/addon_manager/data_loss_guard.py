@@ -10,22 +10,22 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sloth.addon_manager.definition import is_catalogue_chart
-from sloth.addon_manager.generated_secrets import SecretKey
+from sloth.addon_manager.find_chart_generated_secrets import SecretKey
+from sloth.addon_manager.manifest_source_protocols import Object, with_changes
 from sloth.addon_manager.object_lookup import CRD_KIND, fetch_live_objects, get_object_identity, name_of
-from sloth.addon_manager.render import DATABASE, LABEL, MAJOR, RELEASE_NAME
-from sloth.addon_manager.source import Object, with_changes
+from sloth.addon_manager.render_manifest_templates import DATABASE, LABEL, MAJOR, RELEASE_NAME
 from sloth.errors import KubernetesError
+from sloth.kube.applying.apply_set_members import has_keep_annotation
 from sloth.kube.applying.data_loss_consent import add_losses
 from sloth.kube.applying.field_diff import is_secret
-from sloth.kube.applying.inventory import has_keep_annotation
-from sloth.kube.applying.plan import Change, build_inventory_entry
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.plan_types import Change, build_inventory_entry
 from sloth.kube.losses import Loss, find_losses
 from sloth.kube.losses.crd_changes import list_dropped_crd_fields
-from sloth.kube.losses.fields import is_foreign_value
-from sloth.kube.losses.loss import format_named_list
+from sloth.kube.losses.removed_keys_and_fields import is_foreign_value
+from sloth.kube.losses.write_and_loss_types import format_named_list
 from sloth.kube.resource import format_object_title
-from sloth.kube.well_known import KINDS_WITH_CONTENT
+from sloth.kube.well_known_annotations_kinds import KINDS_WITH_CONTENT
 from sloth.model.addon_plan import AddonLoss, Needs
 
 if TYPE_CHECKING:

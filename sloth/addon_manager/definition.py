@@ -11,10 +11,10 @@ from typing import Any
 
 from sloth import registry
 from sloth.errors import UsageError
-from sloth.model.artifact import Need
 from sloth.model.bundled_components import BUNDLED, Component, is_enabled
+from sloth.model.kubernetes_version_rules import parse_version_numbers
+from sloth.model.node_binary_and_image_types import Need
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import parse_version_numbers
 
 STAGES = ("network", "cloud", "storage", "platform", "apps")  # installed in this order, removed in the other one
 CNI = "cni"  # the capability of a pod network, and the name of an external one

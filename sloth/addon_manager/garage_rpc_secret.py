@@ -7,8 +7,8 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.addon_manager.object_lookup import fetch_live_objects
-from sloth.addon_manager.source import Object
 
 if TYPE_CHECKING:
     from sloth.kube import Client

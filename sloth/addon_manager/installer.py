@@ -14,7 +14,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.addon_manager.apply_set import plan_apply_set, read_set_members, refuse_foreign_installation, retry_until_admitted
-from sloth.addon_manager.comparison import Comparison, describe_changes, keyed_digest
 from sloth.addon_manager.data_loss_consent import Consent
 from sloth.addon_manager.data_loss_guard import (
     describe_kept_objects,
@@ -22,32 +21,33 @@ from sloth.addon_manager.data_loss_guard import (
     exclude_data_deletions,
     list_losses,
 )
-from sloth.addon_manager.generated_secrets import (
+from sloth.addon_manager.describe_addon_changes import Comparison, describe_changes, keyed_digest
+from sloth.addon_manager.desired_installation_types import ExternalInstallation, Installation, PrecedingAddons
+from sloth.addon_manager.find_chart_generated_secrets import (
     find_generated_keys,
     find_regenerated_keys,
     find_volumes,
     read_live_secret_values,
 )
-from sloth.addon_manager.ignored_fields import describe_unused_rules, list_ignored_keys, preserve_ignored_fields
-from sloth.addon_manager.installation import ExternalInstallation, Installation, PrecedingAddons
-from sloth.addon_manager.last_applied import find_last_applied
+from sloth.addon_manager.find_last_applied_rendering import find_last_applied
+from sloth.addon_manager.manifest_source_protocols import Object, Say
 from sloth.addon_manager.object_lookup import fetch_live_objects
-from sloth.addon_manager.readiness import await_all_kinds, await_object, await_probe, describe_blocked_rollouts
-from sloth.addon_manager.source import Object, Say
+from sloth.addon_manager.preserve_ignored_fields import describe_unused_rules, list_ignored_keys, preserve_ignored_fields
+from sloth.addon_manager.wait_until_ready import await_all_kinds, await_object, await_probe, describe_blocked_rollouts
 from sloth.errors import KubernetesError, NotWorking, SlothError, raise_all
 from sloth.kube.response_cache import cache_reads
 from sloth.kube.retry import retry_through_outages
 from sloth.kube.threads import outcomes
-from sloth.kube.well_known import KINDS_WITH_CONTENT
+from sloth.kube.well_known_annotations_kinds import KINDS_WITH_CONTENT
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
-from sloth.model.record import FailedDeploy
+from sloth.model.saved_cluster_state import FailedDeploy
 from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:
-    from sloth.addon_manager.external import ExternalAddon
+    from sloth.addon_manager.install_external_addon import ExternalAddon
     from sloth.kube import Client
-    from sloth.kube.applying.inventory import Entry
-    from sloth.kube.applying.redact_secrets import Seal
+    from sloth.kube.applying.apply_set_members import Entry
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
 
 WARN_TIMEOUT, FAIL_TIMEOUT = 45.0, 300.0  # seconds to wait for addons, before a note and before a failure
 _EVERY = 1.0  # seconds between two looks for a kind, or at an object
@@ -147,7 +147,7 @@ def _compare_external(
 
 
 def _choose_class(wanted: ExternalInstallation) -> type[ExternalAddon]:
-    from sloth.addon_manager.external import ExternalAddon  # most clusters have none, and every run compares
+    from sloth.addon_manager.install_external_addon import ExternalAddon  # most clusters have none, and every run compares
 
     return wanted.fetcher.load_template_class() if wanted.spec.use else ExternalAddon
 

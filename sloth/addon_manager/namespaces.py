@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.addon_manager.render import LABEL, MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.addon_manager.render_manifest_templates import LABEL, MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE
 from sloth.model.addon_plan import ObjectChange
 
 if TYPE_CHECKING:

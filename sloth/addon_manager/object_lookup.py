@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.errors import UsageError
 
 if TYPE_CHECKING:

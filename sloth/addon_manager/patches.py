@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.addon_manager.custom_patch import apply_custom_patch
+from sloth.addon_manager.patch_custom_resources import apply_custom_patch
 from sloth.errors import ConfigError
 from sloth.kube.strategic_merge import PatchError, find_directives, strategic_merge, supports_strategic_merge
 from sloth.model.spec import AddonSpec

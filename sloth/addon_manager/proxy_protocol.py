@@ -7,9 +7,9 @@ from ipaddress import ip_address, ip_network
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry
-from sloth.addon_manager.clouds import BALANCERS, list_providers_with_addon
-from sloth.contracts.cloud import Cloud
-from sloth.model.cluster import Cluster
+from sloth.addon_manager.cloud_addon_facts import BALANCERS, list_providers_with_addon
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 if TYPE_CHECKING:

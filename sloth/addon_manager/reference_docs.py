@@ -8,8 +8,8 @@ from typing import Any
 
 from sloth.addon_manager.definition import TEMPLATES, Addon, catalogue, read_template
 from sloth.model.addon_plan import TESTED
-from sloth.model.artifact import Need
 from sloth.model.bundled_components import BUNDLED
+from sloth.model.node_binary_and_image_types import Need
 
 _NOTE = "<!-- Generated from addons/* by `make docs`: change those files, not this page. -->\n"
 _USAGE = """This page lists the addons that sloth includes. To install an addon, see the [guide](../guide/addons.md) and the

@@ -7,21 +7,21 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sloth.addon_manager.apply_set import SET_NAMESPACE, delete_object, get_apply_set_name
-from sloth.addon_manager.comparison import describe_changes
 from sloth.addon_manager.data_loss_consent import Consent
 from sloth.addon_manager.data_loss_guard import classify_loss, describe_kept_objects, exclude_data_deletions, list_losses
 from sloth.addon_manager.definition import is_catalogue_chart, is_in_catalogue
-from sloth.addon_manager.generated_secrets import SecretKey, find_volumes, list_secret_values
-from sloth.addon_manager.helm_additions import find_helm_additions
-from sloth.addon_manager.helm_releases import UNINSTALLED, Release, Releases
-from sloth.addon_manager.hooks import assess_hook_replacements, format_hook_names, run_hooks, select_hooks
-from sloth.addon_manager.longhorn.replicas import ADDON as LONGHORN
-from sloth.addon_manager.longhorn.uninstalling import delete_orphaned_budgets, refuse_volumes_in_use
+from sloth.addon_manager.describe_addon_changes import describe_changes
+from sloth.addon_manager.find_chart_generated_secrets import SecretKey, find_volumes, list_secret_values
+from sloth.addon_manager.find_objects_added_by_helm import find_helm_additions
+from sloth.addon_manager.helm_revision_store import UNINSTALLED, Release, Releases
+from sloth.addon_manager.longhorn.read_replica_status import ADDON as LONGHORN
+from sloth.addon_manager.longhorn.uninstall_checks_and_cleanup import delete_orphaned_budgets, refuse_volumes_in_use
+from sloth.addon_manager.manifest_source_protocols import Object, Say, with_changes
 from sloth.addon_manager.object_lookup import list_crd_kinds
-from sloth.addon_manager.render import LABEL
-from sloth.addon_manager.source import Object, Say, with_changes
+from sloth.addon_manager.render_manifest_templates import LABEL
+from sloth.addon_manager.run_helm_hooks import assess_hook_replacements, format_hook_names, run_hooks, select_hooks
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.manifests_api_types import Proposal
 from sloth.kube.losses import Write, find_all_losses
 from sloth.kube.resource import format_object_title
 from sloth.model.addon_plan import AddonLoss, ObjectChange
@@ -29,7 +29,7 @@ from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.inventory import Entry
+    from sloth.kube.applying.apply_set_members import Entry
 
 _API_EXTENSION_KINDS = ("APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 _WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")

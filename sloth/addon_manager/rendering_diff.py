@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, TypeAlias
 
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.addon_manager.object_lookup import Identity, get_object_identity
-from sloth.addon_manager.render import CONFIG, KEEP, LABEL, MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.render_manifest_templates import CONFIG, KEEP, LABEL, MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE
+from sloth.kube.applying.apply_set_members import PART_OF
 from sloth.kube.applying.field_diff import is_secret
-from sloth.kube.applying.inventory import PART_OF
 from sloth.kube.resource import format_object_title
 
 Path: TypeAlias = Sequence[Any]  # keys and positions

@@ -16,24 +16,24 @@ from sloth.addon_manager.data_loss_guard import (
     list_losses,
 )
 from sloth.addon_manager.definition import is_catalogue_chart
-from sloth.addon_manager.generated_secrets import find_regenerated_keys, find_volumes, list_secret_values
-from sloth.addon_manager.helm_additions import find_helm_additions
-from sloth.addon_manager.helm_releases import Release, Releases
-from sloth.addon_manager.hooks import assess_hook_replacements, run_hooks, select_hooks
-from sloth.addon_manager.ignored_fields import list_ignored_keys, preserve_ignored_fields
+from sloth.addon_manager.find_chart_generated_secrets import find_regenerated_keys, find_volumes, list_secret_values
+from sloth.addon_manager.find_objects_added_by_helm import find_helm_additions
+from sloth.addon_manager.helm_revision_store import Release, Releases
+from sloth.addon_manager.manifest_source_protocols import Say
 from sloth.addon_manager.namespaces import find_shared_namespaces
 from sloth.addon_manager.object_lookup import CRD_KIND, fetch_live_objects
-from sloth.addon_manager.placeholders import without_filled_keys, without_placeholders
-from sloth.addon_manager.readiness import await_all_kinds, await_objects_ready, describe_blocked_rollouts
+from sloth.addon_manager.omit_controller_filled_fields import without_filled_keys, without_placeholders
+from sloth.addon_manager.preserve_ignored_fields import list_ignored_keys, preserve_ignored_fields
 from sloth.addon_manager.rollback_target import Target, choose_release, read_releases
-from sloth.addon_manager.source import Say
+from sloth.addon_manager.run_helm_hooks import assess_hook_replacements, run_hooks, select_hooks
+from sloth.addon_manager.wait_until_ready import await_all_kinds, await_objects_ready, describe_blocked_rollouts
 from sloth.errors import ManyErrors, SlothError
+from sloth.kube.applying.apply_set_members import Entry
 from sloth.kube.applying.field_diff import is_secret
-from sloth.kube.applying.history import objects, select_stored_apply
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.proposal import Proposal
-from sloth.kube.losses.fields import is_foreign_value
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.plan_types import ApplySet
+from sloth.kube.applying.rollback_history import objects, select_stored_apply
+from sloth.kube.losses.removed_keys_and_fields import is_foreign_value
 from sloth.kube.resource import format_object_title
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.spec import AddonSpec
@@ -41,7 +41,7 @@ from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.redact_secrets import Seal
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
 
 
 class _Rollback:

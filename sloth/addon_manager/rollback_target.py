@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING
 
 from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.addon_manager.definition import is_in_catalogue
-from sloth.addon_manager.helm_releases import DEPLOYED, SUPERSEDED, Release, Releases
-from sloth.addon_manager.ignored_fields import without_ignored
+from sloth.addon_manager.helm_revision_store import DEPLOYED, SUPERSEDED, Release, Releases
+from sloth.addon_manager.manifest_source_protocols import Object, Say
+from sloth.addon_manager.preserve_ignored_fields import without_ignored
 from sloth.addon_manager.rendering_diff import get_field
-from sloth.addon_manager.source import Object, Say
 from sloth.errors import UsageError
-from sloth.kube.applying.history import Kept, objects
-from sloth.kube.applying.plan import ApplySet
-from sloth.kube.secret_data import fold_string_data
+from sloth.kube.applying.plan_types import ApplySet
+from sloth.kube.applying.rollback_history import Kept, objects
+from sloth.kube.convert_secret_string_data import fold_string_data
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.redact_secrets import Seal
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,21 +6,25 @@ from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
 
 from sloth import registry
-from sloth.addon_manager.address_pool import describe_taken_addresses
-from sloth.addon_manager.bundled_components import (
+from sloth.addon_manager.definition import APP, load_addon_for_spec
+from sloth.addon_manager.distribution_components import (
     enforces_policies,
     is_provided,
     list_bundled_components,
     list_conflicting_components,
     list_running_components,
 )
-from sloth.addon_manager.definition import APP, load_addon_for_spec
-from sloth.addon_manager.ingress import closed_ingress_warning, list_ingress_with_balancer, short_lived_address_warning
-from sloth.addon_manager.longhorn.replica_warnings import list_replica_warnings
-from sloth.addon_manager.selection import SelectedAddon, chosen
-from sloth.addon_manager.storage_classes import list_pending_pvc_warnings
-from sloth.contracts.cloud_limits import describe_excess_servers, describe_excess_targets
-from sloth.contracts.cloud_spec import CloudSpec
+from sloth.addon_manager.locate_ingress_controller import (
+    closed_ingress_warning,
+    list_ingress_with_balancer,
+    short_lived_address_warning,
+)
+from sloth.addon_manager.longhorn.check_replica_count import list_replica_warnings
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, chosen
+from sloth.addon_manager.validate_metallb_addresses import describe_taken_addresses
+from sloth.addon_manager.warn_of_missing_storage_class import list_pending_pvc_warnings
+from sloth.contracts.read_and_check_cloud_settings import CloudSpec
+from sloth.contracts.validate_cloud_limits import describe_excess_servers, describe_excess_targets
 from sloth.errors import ConfigError
 from sloth.model.bundled_components import (
     BUNDLED,
@@ -32,10 +36,10 @@ from sloth.model.bundled_components import (
     is_enabled,
     parse_disable_list,
 )
-from sloth.model.hardening import CIS
-from sloth.model.record import Record
+from sloth.model.hardening_levels import CIS
+from sloth.model.kubernetes_version_rules import parse_version_numbers
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import parse_version_numbers
 
 _DISABLE = "spec.kubernetes.disable"
 

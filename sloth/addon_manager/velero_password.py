@@ -7,9 +7,9 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.manifest_source_protocols import Object, Say
 from sloth.addon_manager.object_lookup import fetch_live_objects, find_served_kinds, name_of
-from sloth.addon_manager.render import LABEL
-from sloth.addon_manager.source import Object, Say
+from sloth.addon_manager.render_manifest_templates import LABEL
 from sloth.model.addon_plan import AddonLoss
 
 if TYPE_CHECKING:

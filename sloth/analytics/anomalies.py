@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from sloth.analytics.usage_history import DAY, HOUR, Point
+from sloth.analytics.parse_usage_history import DAY, HOUR, Point
 
 MIN_DAYS = 3
 _LONGEST_GAP = 11 * 60  # samples are five minutes apart, give or take

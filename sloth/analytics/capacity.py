@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from sloth.analytics.cluster_snapshot import Pod, Snapshot, read_amounts, sum_pod_resources
-from sloth.analytics.scheduling import Filters, Scheduler, selects_node
+from sloth.analytics.node_and_pod_model import Pod, Snapshot, read_amounts, sum_pod_resources
+from sloth.analytics.simulate_pod_scheduling import Filters, Scheduler, selects_node
 from sloth.kube.wire import Object
+from sloth.kube.workloads.find_pod_workload import Key, build_object_key, format_key
 from sloth.kube.workloads.object_relations import selects
-from sloth.kube.workloads.owners import Key, build_object_key, format_key
-from sloth.kube.workloads.view import Map, number, part, parts
-from sloth.model.outage import NO_CONTROLLER
+from sloth.kube.workloads.typed_view_base import Map, number, part, parts
+from sloth.model.predicted_outage_types import NO_CONTROLLER
 
 _MAX_SIMULATED_NODES = 12  # nodes of a pool whose loss is simulated: the fullest
 

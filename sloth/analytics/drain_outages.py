@@ -7,22 +7,31 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from sloth.analytics.capacity import Stranded, reschedule_pods
-from sloth.analytics.cluster_snapshot import Node, Pod, Snapshot, build_snapshot
-from sloth.analytics.scheduling import Scheduler, selects_node
-from sloth.analytics.zonal_disks import CONDITION_TAINT_PREFIX, list_stranded_disks, relabel_for_location
-from sloth.kube.losses.concurrent_writers import IN_DRAIN, describe_second_writer
-from sloth.kube.losses.mounts import REPLACING_AT_ONCE, count_writers
+from sloth.analytics.find_pods_pinned_by_zonal_disks import CONDITION_TAINT_PREFIX, list_stranded_disks, relabel_for_location
+from sloth.analytics.node_and_pod_model import Node, Pod, Snapshot, build_snapshot
+from sloth.analytics.simulate_pod_scheduling import Scheduler, selects_node
+from sloth.kube.losses.concurrent_pvc_writers import IN_DRAIN, describe_second_writer
+from sloth.kube.losses.count_pvc_writers import REPLACING_AT_ONCE, count_writers
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.disruption_budgets import allowed
 from sloth.kube.workloads.eviction_pacing import REPLICATED
+from sloth.kube.workloads.find_pod_workload import WORKLOADS, Key
 from sloth.kube.workloads.object_relations import selects
-from sloth.kube.workloads.owners import WORKLOADS, Key
-from sloth.kube.workloads.view import Map, number, part, parts
-from sloth.model.managed import GROUP_LABEL, POOL_LABEL
-from sloth.model.outage import Downtime, Fate, Join, Leave, NodeStep, Outages, describe_lost_volume, sort_downtimes
+from sloth.kube.workloads.typed_view_base import Map, number, part, parts
+from sloth.model.managed_cluster_types import GROUP_LABEL, POOL_LABEL
+from sloth.model.predicted_outage_types import (
+    Downtime,
+    Fate,
+    Join,
+    Leave,
+    NodeStep,
+    Outages,
+    describe_lost_volume,
+    sort_downtimes,
+)
 from sloth.model.text_formatting import make_printable
-from sloth.node_setup.node_settings import parse_taint as read_taint
+from sloth.node_setup.labels_taints_kubelet_config import parse_taint as read_taint
 
 KINDS = ("nodes", "persistentvolumes", "poddisruptionbudgets", "namespaces", "pods")  # what a prediction reads
 _KIND_NAMES = {plural: kind for kind, plural in WORKLOADS.items()}

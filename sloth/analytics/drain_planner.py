@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from sloth.addon_manager.longhorn.replicas import selects_instance_manager
+from sloth.addon_manager.longhorn.read_replica_status import selects_instance_manager
 from sloth.analytics.capacity import Stranded, reschedule_pods
-from sloth.analytics.cluster_snapshot import Pod, Snapshot
 from sloth.analytics.drain_outages import as_ready_node
-from sloth.analytics.scheduling import Scheduler
+from sloth.analytics.node_and_pod_model import Pod, Snapshot
+from sloth.analytics.simulate_pod_scheduling import Scheduler
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.disruption_budgets import allowed, is_operator_managed, selects_workload
 from sloth.kube.workloads.object_relations import selects
-from sloth.kube.workloads.view import number, part
-from sloth.model.node_selection import list_untolerated_taints
+from sloth.kube.workloads.typed_view_base import number, part
+from sloth.model.match_affinity_and_taints import list_untolerated_taints
 
 _DATABASE = "cnpg.io/cluster"  # CloudNativePG lifts its budget by a switchover, which needs a second instance
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from sloth.analytics.capacity import simulate_each_node_failure, simulate_node_removal
-from sloth.analytics.cluster_snapshot import Amounts, Node, Snapshot, sum_requests
+from sloth.analytics.node_and_pod_model import Amounts, Node, Snapshot, sum_requests
 from sloth.model.money import Money
 
 _MAX_UTILIZATION = 0.8  # of what is left after the loss of a node, at the highest use that was measured

@@ -9,12 +9,12 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from statistics import median
 
-from sloth.analytics.cluster_snapshot import Pod, read_amounts
-from sloth.analytics.limit_ranges import LimitRanges
-from sloth.analytics.usage_history import ContainerDay
-from sloth.kube.workloads.owners import Key
+from sloth.analytics.apply_limit_ranges_to_pods import LimitRanges
+from sloth.analytics.node_and_pod_model import Pod, read_amounts
+from sloth.analytics.parse_usage_history import ContainerDay
+from sloth.kube.workloads.find_pod_workload import Key
 from sloth.kube.workloads.pod_resources import list_long_running_containers
-from sloth.kube.workloads.view import Map, part, parts
+from sloth.kube.workloads.typed_view_base import Map, part, parts
 
 MIN_DAYS, LAST_DAYS = 7, 28
 MIB = 1 << 20

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from statistics import median
 
-from sloth.analytics.usage_history import DAY, HOUR, Point
+from sloth.analytics.parse_usage_history import DAY, HOUR, Point
 
 # For how long it has grown, and how far ahead that is believed.
 _WINDOWS = ((HOUR, 12 * HOUR), (3 * HOUR, 2 * DAY), (8 * HOUR, 4 * DAY), (DAY, 7 * DAY))

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from sloth.addon_manager.ingress import list_keeping_pools
+from sloth.addon_manager.locate_ingress_controller import list_keeping_pools
 from sloth.clouds.user_data import host_key
-from sloth.contracts.aws_roles import replace_aws_profile
+from sloth.contracts.assume_aws_roles import replace_aws_profile
 from sloth.contracts.aws_session import open_aws_session
-from sloth.contracts.cloud import Abilities, Cloud, Sdk, Shared
-from sloth.contracts.cloud_limits import Limits
-from sloth.contracts.credentials import Credential, log_in
-from sloth.contracts.pulumi_outputs import fitting, number, user_data
-from sloth.model.cloud import (
+from sloth.contracts.cloud_plugin_base import Abilities, Cloud, Sdk, Shared
+from sloth.contracts.look_up_cloud_credentials import Credential, log_in
+from sloth.contracts.pulumi_output_helpers import fitting, number, user_data
+from sloth.contracts.validate_cloud_limits import Limits
+from sloth.model.api_dns_record_types import Listed, NamePlan
+from sloth.model.cloud_plugin_types import (
     ANYWHERE,
     CLUSTER_TAG,
     FOREIGN_ID,
@@ -32,10 +33,9 @@ from sloth.model.cloud import (
     id_among,
     image_for,
 )
-from sloth.model.credential_provider import CREDENTIAL_PROVIDERS, CredentialProvider
 from sloth.model.disk_sizes import Sizing, SystemDisk
-from sloth.model.dns_records import Listed, NamePlan
-from sloth.model.kept_address import AddressRules, is_kept
+from sloth.model.kubelet_credential_provider import CREDENTIAL_PROVIDERS, CredentialProvider
+from sloth.model.persistent_public_ip_tags import AddressRules, is_kept
 
 __all__ = [
     "ANYWHERE",

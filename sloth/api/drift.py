@@ -5,9 +5,8 @@ It is used in the plugin's `drift.py` and `direct.py`, and in its Pulumi program
 
 from __future__ import annotations
 
-from sloth.clouds.property_ownership import owning
-from sloth.clouds.trust_policy import with_trust_limits
-from sloth.model.cloud_api import ApiAnswer, CloudApi, DirectResource, Properties
+from sloth.clouds.keep_iam_trust_restrictions import with_trust_limits
+from sloth.clouds.mark_owned_pulumi_properties import owning
 from sloth.model.cloud_drift import (
     AddedEntry,
     AddedRule,
@@ -19,6 +18,7 @@ from sloth.model.cloud_drift import (
     LiveStack,
     LiveValues,
 )
+from sloth.model.direct_cloud_api_protocol import ApiAnswer, CloudApi, DirectResource, Properties
 
 __all__ = [
     "AddedEntry",

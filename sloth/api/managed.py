@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from sloth.contracts.crossplane import CrossplaneKind, Declared, Output
-from sloth.contracts.managed import Managed
-from sloth.contracts.managed_helpers import (
+from sloth.contracts.crossplane_export_protocol import CrossplaneKind, Declared, Output
+from sloth.contracts.managed_service_helpers import (
     SUPPORT_FIELD,
     api_sources,
     is_private,
@@ -16,9 +15,10 @@ from sloth.contracts.managed_helpers import (
     taint_fields,
     window_problems,
 )
-from sloth.model.cron import read_recurrence
-from sloth.model.maintenance import MaintenanceSpec
-from sloth.model.managed import Fee, ManagedPlan, NodePool, Seen, SeenCluster, SeenPool, Token
+from sloth.contracts.managed_service_plugin_base import Managed
+from sloth.model.cron_to_systemd_calendar import read_recurrence
+from sloth.model.maintenance_settings import MaintenanceSpec
+from sloth.model.managed_cluster_types import Fee, ManagedPlan, NodePool, Seen, SeenCluster, SeenPool, Token
 
 __all__ = [
     "SUPPORT_FIELD",

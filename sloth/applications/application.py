@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.addon_manager.definition import APP, POSTGRES
-from sloth.applications.ingress import get_path, list_domains
+from sloth.applications.render_site_ingress import get_path, list_domains
 from sloth.applications.volume_layout import is_shared_volume
 from sloth.model.addon_settings import IgnoreRule
 from sloth.model.spec import AddonSpec, ClusterSpec

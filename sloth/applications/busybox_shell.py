@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import copy
 
-from sloth.addon_manager.source import Object
-from sloth.applications.service_wait import UNPRIVILEGED
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.applications.make_jobs_wait_for_services import UNPRIVILEGED
 
 _NAME, _FOLDER = "lend-shell", "/sloth-shell"
 # The public BusyBox is linked dynamically, and its loader is in /lib or /lib64, depending on the architecture.

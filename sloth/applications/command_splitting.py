@@ -6,7 +6,7 @@ import re
 import shlex
 from collections.abc import Callable, Sequence
 
-from sloth.files.interpolation import DOLLAR, TextError
+from sloth.files.expand_dollar_variables import DOLLAR, TextError
 from sloth.model.secret import MASK
 
 _PART = re.compile(r"""'[^']*'|"(?>\\.|[^"\\])*+"|\\.|[^'"\\]+""", re.DOTALL)

@@ -8,68 +8,18 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sloth.addon_manager.apply_set import retry_until_admitted
-from sloth.addon_manager.comparison import Comparison, keyed_digest
 from sloth.addon_manager.data_loss_consent import Consent
 from sloth.addon_manager.definition import parse_image_version
-from sloth.addon_manager.external import ExternalAddon
-from sloth.addon_manager.installation import ExternalInstallation, PrecedingAddons
+from sloth.addon_manager.describe_addon_changes import Comparison, keyed_digest
+from sloth.addon_manager.desired_installation_types import ExternalInstallation, PrecedingAddons
+from sloth.addon_manager.install_external_addon import ExternalAddon
+from sloth.addon_manager.manifest_source_protocols import Object, Say, Source
 from sloth.addon_manager.object_lookup import fetch_live_objects, name_of
-from sloth.addon_manager.source import Object, Say, Source
 from sloth.applications.application import Application, has_own_database
-from sloth.applications.bucket import uses_garage
-from sloth.applications.database_image import read_image_digest, with_image_digest
-from sloth.applications.deploy_journal import get_journal_name, lock_application, parse_journal
-from sloth.applications.deploy_losses import (
-    find_unpersisted_volumes,
-    inspect_running_image,
-    list_deploy_losses,
-    list_newly_unpersisted,
-    list_object_losses,
-)
-from sloth.applications.deploy_stages import Stages
-from sloth.applications.garage_bucket import GarageBucket, list_bucket_notes, render_egress_policy
-from sloth.applications.image_pull import IMAGE_PLACEHOLDER, Build, pin_image_build, with_image
-from sloth.applications.image_volumes import (
-    can_provision,
-    discards_files,
-    list_unpersisted_volumes,
-    may_share_volume,
-    parse_volume_paths,
-    read_persisted_volumes,
-    refuse_unpersisted_volumes,
-    refuse_unshared_volume,
-    suggest_volume,
-)
-from sloth.applications.ingress import await_certificate, get_path, refuse_taken_domains
-from sloth.applications.isolation import Isolation
-from sloth.applications.pod_placement import (
-    can_add_second_pod,
-    leaves_pods_unchanged,
-    with_database_placement,
-    with_dns_targets,
-    with_placement,
-)
-from sloth.applications.pod_security import LevelChange, plan_security_level
-from sloth.applications.pods import (
-    find_web_deployment,
-    get_container,
-    has_recreate_strategy,
-    list_running_deployments,
-    replaces_pods,
-)
-from sloth.applications.postgres import (
-    OWNER,
-    REPLICATED_OWNER,
-    avoid_server_restart,
-    create_password,
-    find_database_server,
-    is_replicated,
-    lacks_password,
-)
-from sloth.applications.prefetch import prefetch_entry_objects, prefetch_plan_objects
-from sloth.applications.pull import get_pull_job_name
-from sloth.applications.render import PART_OF, render_entry
-from sloth.applications.revision_marker import (
+from sloth.applications.apply_deploy_stage import Stages
+from sloth.applications.complete_network_policies import Isolation
+from sloth.applications.deploy_lock_and_history_store import get_journal_name, lock_application, parse_journal
+from sloth.applications.deployed_revision_configmap import (
     CONFIGURATION,
     DIGEST,
     MIGRATION,
@@ -85,22 +35,72 @@ from sloth.applications.revision_marker import (
     render_marker,
     without_configuration,
 )
-from sloth.applications.revisions import Revisions
-from sloth.applications.secret_merging import complete_secrets, keep_newer_secrets, list_outdated_secrets
-from sloth.applications.service_wait import with_service_wait
-from sloth.applications.unintended_changes import list_unintended_changes
+from sloth.applications.detect_unintended_env_changes import list_unintended_changes
+from sloth.applications.enforce_baseline_pod_security import LevelChange, plan_security_level
+from sloth.applications.fill_secrets_from_cluster import complete_secrets, keep_newer_secrets, list_outdated_secrets
+from sloth.applications.find_workloads_and_pods import (
+    find_web_deployment,
+    get_container,
+    has_recreate_strategy,
+    list_running_deployments,
+    replaces_pods,
+)
+from sloth.applications.garage_bucket import GarageBucket, list_bucket_notes, render_egress_policy
+from sloth.applications.image_pull import IMAGE_PLACEHOLDER, Build, pin_image_build, with_image
+from sloth.applications.make_jobs_wait_for_services import with_service_wait
+from sloth.applications.persist_dockerfile_volumes import (
+    can_provision,
+    discards_files,
+    list_unpersisted_volumes,
+    may_share_volume,
+    parse_volume_paths,
+    read_persisted_volumes,
+    refuse_unpersisted_volumes,
+    refuse_unshared_volume,
+    suggest_volume,
+)
+from sloth.applications.pin_database_image_digest import read_image_digest, with_image_digest
+from sloth.applications.pod_placement import (
+    can_add_second_pod,
+    leaves_pods_unchanged,
+    with_database_placement,
+    with_dns_targets,
+    with_placement,
+)
+from sloth.applications.postgres import (
+    OWNER,
+    REPLICATED_OWNER,
+    avoid_server_restart,
+    create_password,
+    find_database_server,
+    is_replicated,
+    lacks_password,
+)
+from sloth.applications.predict_downtime_and_data_loss import (
+    find_unpersisted_volumes,
+    inspect_running_image,
+    list_deploy_losses,
+    list_newly_unpersisted,
+    list_object_losses,
+)
+from sloth.applications.prefetch_kubernetes_objects import prefetch_entry_objects, prefetch_plan_objects
+from sloth.applications.pull_and_inspect_image import get_pull_job_name
+from sloth.applications.read_and_apply_revisions import Revisions
+from sloth.applications.render import PART_OF, render_entry
+from sloth.applications.render_site_ingress import await_certificate, get_path, refuse_taken_domains
+from sloth.applications.s3_bucket_settings import uses_garage
 from sloth.applications.version_switch import Switch, Version, find_migration
 from sloth.applications.volume_layout import list_volume_directories, read_layout
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.apply_set_members import Entry
+from sloth.kube.applying.manifests_api_types import Proposal
 from sloth.kube.response_cache import cache_reads
 from sloth.model.addon_plan import AddonLoss, ObjectChange
-from sloth.model.event import Activity
+from sloth.model.progress_event_types import Activity
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.redact_secrets import Seal
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
 
 _CLAIM = "PersistentVolumeClaim"
 

@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.source import Object
 from sloth.applications.application import Application
-from sloth.applications.pods import CONTAINER
-from sloth.applications.rollout import Problem, choose_worst_problem, diagnose_pod, read_log
-from sloth.applications.service_wait import CONTAINER as WAIT
+from sloth.applications.await_and_diagnose_rollout import Problem, choose_worst_problem, diagnose_pod, read_log
+from sloth.applications.find_workloads_and_pods import CONTAINER
+from sloth.applications.make_jobs_wait_for_services import CONTAINER as WAIT
 from sloth.errors import KubernetesError
-from sloth.model.program_output import quote_output
-from sloth.model.redaction.secret_values import SecretValues
+from sloth.model.redaction.mask_kubernetes_secret_values import SecretValues
+from sloth.model.withhold_program_output import quote_output
 
 if TYPE_CHECKING:
     from sloth.kube import Client

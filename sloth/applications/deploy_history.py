@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from sloth.addon_manager.definition import parse_image_version
-from sloth.applications.deploy_journal import Journal
-from sloth.applications.revision_marker import AT, AUTHOR, UNSTORED, read_deployed_image
-from sloth.model.record import Deploy
+from sloth.applications.deploy_lock_and_history_store import Journal
+from sloth.applications.deployed_revision_configmap import AT, AUTHOR, UNSTORED, read_deployed_image
+from sloth.model.saved_cluster_state import Deploy
 
 
 def list_deploys(journal: Journal) -> list[Deploy]:

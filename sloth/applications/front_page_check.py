@@ -9,19 +9,19 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 from urllib.parse import quote, urljoin, urlsplit
 
+from sloth.addon_manager.manifest_source_protocols import Object, Say
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.source import Object, Say
 from sloth.applications.deploy_errors import Failures
-from sloth.applications.deploy_journal import read_journal
-from sloth.applications.ingress import choose_request_host
-from sloth.applications.pods import find_web_deployment, get_container, list_live_pods
-from sloth.applications.pull import run_in_busybox
-from sloth.applications.revision_marker import find_marker_data, read_configuration
+from sloth.applications.deploy_lock_and_history_store import read_journal
+from sloth.applications.deployed_revision_configmap import find_marker_data, read_configuration
+from sloth.applications.find_workloads_and_pods import find_web_deployment, get_container, list_live_pods
+from sloth.applications.pull_and_inspect_image import run_in_busybox
+from sloth.applications.render_site_ingress import choose_request_host
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import ApiError
-from sloth.kube.kstatus import health
-from sloth.model.event import Activity
-from sloth.model.internal_requests import mark_as_probes
+from sloth.kube.object_readiness import health
+from sloth.model.exclude_from_audit_log import mark_as_probes
+from sloth.model.progress_event_types import Activity
 from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:

@@ -9,19 +9,19 @@ from base64 import b64decode
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
+from sloth.addon_manager.manifest_source_protocols import Object, Say
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.render import KEEP
-from sloth.addon_manager.source import Object, Say
+from sloth.addon_manager.render_manifest_templates import KEEP
 from sloth.applications.application import Application
-from sloth.applications.bucket import BUCKET_NAME, GARAGE, get_bucket_settings, get_key_secret_name, uses_garage
-from sloth.applications.network_policy import build_namespace_peer, denies_egress
-from sloth.applications.pods import get_container, list_application_objects
+from sloth.applications.build_network_policies import build_namespace_peer, denies_egress
+from sloth.applications.find_workloads_and_pods import get_container, list_application_objects
 from sloth.applications.render import PART_OF, build_pod_selector
+from sloth.applications.s3_bucket_settings import BUCKET_NAME, GARAGE, get_bucket_settings, get_key_secret_name, uses_garage
 from sloth.errors import ConnectError, KubernetesError
-from sloth.kube.kstatus import health
+from sloth.kube.object_readiness import health
 from sloth.kube.threads import sleep
 from sloth.model.addon_plan import AddonLoss, ObjectChange
-from sloth.model.event import Activity
+from sloth.model.progress_event_types import Activity
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:

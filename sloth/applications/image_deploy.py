@@ -10,17 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.addon_manager.definition import parse_image_version
+from sloth.addon_manager.manifest_source_protocols import Object, Say
 from sloth.addon_manager.object_lookup import get_object_identity, name_of
-from sloth.addon_manager.render import LABEL
-from sloth.addon_manager.source import Object, Say
+from sloth.addon_manager.render_manifest_templates import LABEL
 from sloth.applications.application import Application
-from sloth.applications.deploy_journal import lock_application, read_journal, update_journal
-from sloth.applications.deploy_losses import list_newly_unpersisted
-from sloth.applications.deploy_stages import apply_known_objects
-from sloth.applications.image_pull import Build
-from sloth.applications.image_volumes import list_unpersisted_volumes, refuse_unpersisted_volumes
-from sloth.applications.pods import find_web_deployment, list_application_objects
-from sloth.applications.revision_marker import (
+from sloth.applications.apply_deploy_stage import apply_known_objects
+from sloth.applications.deploy_lock_and_history_store import lock_application, read_journal, update_journal
+from sloth.applications.deployed_revision_configmap import (
     WORKLOADS,
     Configuration,
     find_marker_data,
@@ -28,11 +24,15 @@ from sloth.applications.revision_marker import (
     read_deployed_image,
     read_marker,
 )
+from sloth.applications.find_workloads_and_pods import find_web_deployment, list_application_objects
+from sloth.applications.image_pull import Build
+from sloth.applications.persist_dockerfile_volumes import list_unpersisted_volumes, refuse_unpersisted_volumes
+from sloth.applications.predict_downtime_and_data_loss import list_newly_unpersisted
 from sloth.applications.version_switch import Switch, Version, read_version_name, runs_other_version
 from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.kube import ApiError
-from sloth.kube.applying.history import read_public_objects
-from sloth.kube.applying.plan import ApplySet
+from sloth.kube.applying.plan_types import ApplySet
+from sloth.kube.applying.rollback_history import read_public_objects
 from sloth.kube.response_cache import cache_reads, read_ahead
 from sloth.model.addon_plan import AddonPlan, ObjectChange
 from sloth.model.write_after_interrupt import allow_after_interrupt

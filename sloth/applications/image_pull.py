@@ -6,10 +6,10 @@ import copy
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from sloth.addon_manager.render import CONFIG, parse_image_repository
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.addon_manager.render_manifest_templates import CONFIG, parse_image_repository
 from sloth.applications.busybox_shell import inject_busybox_shell
-from sloth.applications.pods import get_container
+from sloth.applications.find_workloads_and_pods import get_container
 from sloth.model.addon_settings import ServiceWait
 
 IMAGE_PLACEHOLDER = "sloth.invalid/image"  # stands for the image in objects that a deploy completes

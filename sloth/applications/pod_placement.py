@@ -6,15 +6,15 @@ import copy
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.render import DATABASE
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.render_manifest_templates import DATABASE
 from sloth.applications.application import Application
-from sloth.applications.deploy_losses import inspect_pod_volumes
-from sloth.applications.image_volumes import list_unpersisted_volumes
-from sloth.applications.pods import find_web_deployment, has_second_pod, list_live_pods
+from sloth.applications.deployed_revision_configmap import Configuration, read_deployed_image
+from sloth.applications.find_workloads_and_pods import find_web_deployment, has_second_pod, list_live_pods
+from sloth.applications.persist_dockerfile_volumes import list_unpersisted_volumes
+from sloth.applications.predict_downtime_and_data_loss import inspect_pod_volumes
 from sloth.applications.render import build_pod_selector
-from sloth.applications.revision_marker import Configuration, read_deployed_image
 from sloth.applications.volume_layout import DISCARD
 from sloth.model.spec import AddonSpec
 

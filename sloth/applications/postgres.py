@@ -13,14 +13,14 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from sloth.addon_manager.definition import POSTGRES, read_template
-from sloth.addon_manager.render import CONFIG, DATABASE, KEEP
-from sloth.addon_manager.source import Object
-from sloth.applications.pods import get_container
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.addon_manager.render_manifest_templates import CONFIG, DATABASE, KEEP
+from sloth.applications.find_workloads_and_pods import get_container
 from sloth.applications.template_manifests import render_template_manifest
 from sloth.errors import KubernetesError
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.model.program_output import quote_output
 from sloth.model.replicated_volumes import COPY_OF, INSTANCE_OF
+from sloth.model.withhold_program_output import quote_output
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -9,14 +9,20 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.addon_manager.definition import APP, POSTGRES, read_template
-from sloth.addon_manager.render import DATABASE, KEEP
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.addon_manager.render_manifest_templates import DATABASE, KEEP
 from sloth.applications.application import get_database_name, get_database_values, has_own_database, list_workers
-from sloth.applications.bucket import render_bucket_env_var
-from sloth.applications.ingress import choose_request_host, get_path, list_domains, list_redirects, render_ingress_objects
-from sloth.applications.network_policy import build_ingress_peers, build_namespace_peer, render_policy
-from sloth.applications.pods import SECOND_POD
+from sloth.applications.build_network_policies import build_ingress_peers, build_namespace_peer, render_policy
+from sloth.applications.find_workloads_and_pods import SECOND_POD
 from sloth.applications.postgres import OPERATOR, OPERATOR_NAMESPACE, has_replicas, render_database
+from sloth.applications.render_site_ingress import (
+    choose_request_host,
+    get_path,
+    list_domains,
+    list_redirects,
+    render_ingress_objects,
+)
+from sloth.applications.s3_bucket_settings import render_bucket_env_var
 from sloth.applications.template_manifests import render_template_manifest
 from sloth.applications.variable_resolution import Secrets, Variables, escape_for_pod_spec, has_reference, list_resolution_errors
 from sloth.applications.volume_layout import (
@@ -30,7 +36,7 @@ from sloth.applications.volume_layout import (
     normalize_path,
     render_fill_command,
 )
-from sloth.model.autoscaling import forbid_eviction
+from sloth.model.autoscaler_server_placement import forbid_eviction
 from sloth.model.bundled_components import format_entry_point_name
 from sloth.model.replicated_volumes import COPY_OF
 from sloth.model.spec import EMPTY, AddonSpec

@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sloth.errors import ConnectError, KubernetesError
-from sloth.kube.kstatus import index_conditions
+from sloth.kube.object_readiness import index_conditions
 from sloth.kube.wire import Object
-from sloth.model.internal_requests import mark_as_probes
+from sloth.model.exclude_from_audit_log import mark_as_probes
 from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.addon_manager.object_lookup import fetch_live_objects, get_object_identity
-from sloth.addon_manager.source import Object
 from sloth.applications.application import DATABASE_URL, Application
-from sloth.applications.network_policy import is_isolation_policy, read_caller_namespaces, with_callers
+from sloth.applications.build_network_policies import is_isolation_policy, read_caller_namespaces, with_callers
 from sloth.applications.postgres import find_database_server, is_database_object, is_replicated
-from sloth.kube.secret_data import fold_string_data
+from sloth.kube.convert_secret_string_data import fold_string_data
 from sloth.model.addon_plan import AddonLoss
 
 if TYPE_CHECKING:

@@ -7,11 +7,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.source import Object
 from sloth.applications.application import Application
+from sloth.applications.find_workloads_and_pods import CONTAINER, list_application_objects, list_live_pods
 from sloth.applications.image_pull import identify_version
-from sloth.applications.pods import CONTAINER, list_application_objects, list_live_pods
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.threads import together
 from sloth.model.timeout_factor import stretched

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from sloth.addon_manager.definition import read_template
-from sloth.addon_manager.render import render_file
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.addon_manager.render_manifest_templates import render_file
 
 
 def render_template_manifest(template: str, part: str, /, **values: Any) -> list[Object]:

@@ -9,10 +9,10 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from sloth.applications.application import DATABASE_URL, get_database_name, list_workers
-from sloth.applications.bucket import list_bucket_variables
 from sloth.applications.command_splitting import split_command_line
+from sloth.applications.s3_bucket_settings import list_bucket_variables
 from sloth.errors import ConfigError
-from sloth.files.interpolation import MAX_VARIABLES_BYTES, TextError, check_variable_size, interpolate
+from sloth.files.expand_dollar_variables import MAX_VARIABLES_BYTES, TextError, check_variable_size, interpolate
 from sloth.model.spec import AddonSpec
 
 ValuePath: TypeAlias = tuple[str, ...]  # a path below the entry's `values`

@@ -11,22 +11,13 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.addon_manager.definition import parse_image_version
+from sloth.addon_manager.manifest_source_protocols import Object, Say
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.source import Object, Say
 from sloth.applications.application import Application
-from sloth.applications.database_replicas import Replicas
+from sloth.applications.await_and_diagnose_rollout import await_rollouts
 from sloth.applications.deploy_errors import Failures
-from sloth.applications.deploy_journal import Journal, read_journal, update_journal
-from sloth.applications.deploy_losses import report_unpersisted_volumes
-from sloth.applications.front_page_check import FrontPage
-from sloth.applications.image_pull import Build, identify_version
-from sloth.applications.migration import JobRunner
-from sloth.applications.pods import find_web_deployment, get_container, has_recreate_strategy, list_application_objects
-from sloth.applications.postgres import CONTAINER as SERVER_CONTAINER
-from sloth.applications.postgres import create_extensions, find_database_server, is_database_object
-from sloth.applications.pull import add_image_volumes, pull_image
-from sloth.applications.render import PART_OF
-from sloth.applications.revision_marker import (
+from sloth.applications.deploy_lock_and_history_store import Journal, read_journal, update_journal
+from sloth.applications.deployed_revision_configmap import (
     AT,
     AUTHOR,
     UNSTORED,
@@ -36,16 +27,30 @@ from sloth.applications.revision_marker import (
     read_marker,
     without_configuration,
 )
-from sloth.applications.rollout import await_rollouts
+from sloth.applications.fill_secrets_from_cluster import digest_replaced_secrets
+from sloth.applications.find_workloads_and_pods import (
+    find_web_deployment,
+    get_container,
+    has_recreate_strategy,
+    list_application_objects,
+)
+from sloth.applications.front_page_check import FrontPage
+from sloth.applications.image_pull import Build, identify_version
+from sloth.applications.postgres import CONTAINER as SERVER_CONTAINER
+from sloth.applications.postgres import create_extensions, find_database_server, is_database_object
+from sloth.applications.predict_downtime_and_data_loss import report_unpersisted_volumes
+from sloth.applications.pull_and_inspect_image import add_image_volumes, pull_image
+from sloth.applications.render import PART_OF
+from sloth.applications.run_migration_job import JobRunner
 from sloth.applications.saved_logs import read_last_lines
-from sloth.applications.secret_merging import digest_replaced_secrets
-from sloth.applications.stop_workloads import pause_jobs, resume_jobs, stop_pods
+from sloth.applications.stop_unshared_volume_users import pause_jobs, resume_jobs, stop_pods
+from sloth.applications.switch_database_replication import Replicas
 from sloth.errors import ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, flat
 from sloth.kube.response_cache import cache_reads, end_snapshot, read_ahead
 from sloth.model.addon_settings import ServiceWait
-from sloth.model.author import find_author
-from sloth.model.event import Activity
-from sloth.model.record import FailedDeploy
+from sloth.model.identify_change_author import find_author
+from sloth.model.progress_event_types import Activity
+from sloth.model.saved_cluster_state import FailedDeploy
 from sloth.model.secret import mask
 from sloth.model.text_formatting import format_age
 from sloth.model.write_after_interrupt import allow_after_interrupt

@@ -7,7 +7,7 @@ import posixpath
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias
 
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.manifest_source_protocols import Object
 
 Layout: TypeAlias = Mapping[str, str]  # folder in the container -> its `subPath`; "" for the top of the PVC
 LAYOUT = "sloth.dev/folders"  # annotation of a PVC that has had several folders

@@ -21,10 +21,10 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.artifacts.oci_archive import open_replacement
+from sloth.artifacts.write_oci_archive import open_replacement
 from sloth.errors import MachinesError
 from sloth.files.atomic_write import hold_flock
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 
 log = logging.getLogger(__name__)
 _VERIFIED_MTIME = 1_000_000_000  # seconds since 1970: the time of a blob whose digest was taken

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from sloth.contracts.provider import Emit
-from sloth.model.event import Event
+from sloth.model.progress_event_types import Event
 from sloth.model.text_formatting import format_estimate
 
 TITLE = "build from source"

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from sloth.errors import MachinesError
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 
 _WORDS = ("no space left on device", "enough free space", "disk quota exceeded")
 _ERRORS = (errno.ENOSPC, errno.EDQUOT)

@@ -18,7 +18,7 @@ from urllib.parse import urlencode, urlsplit
 from sloth.artifacts.tls_proxy_errors import explain_tls_or_proxy_error
 from sloth.errors import MachinesError
 from sloth.model.timeout_factor import stretched
-from sloth.net.requests import InsecureUrl, ProtocolError, Rules, StatusError, open_url
+from sloth.net.http_client import InsecureUrl, ProtocolError, Rules, StatusError, open_url
 from sloth.net.tls_trust import create_tls_context
 
 if TYPE_CHECKING:

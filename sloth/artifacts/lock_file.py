@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from sloth.artifacts.index_format import (
+from sloth.artifacts.artifact_list_json_format import (
     NO_IMAGES,
     Entry,
     Images,
@@ -21,12 +21,12 @@ from sloth.artifacts.index_format import (
     to_index_entry,
 )
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.oci_archive import open_replacement
+from sloth.artifacts.write_oci_archive import open_replacement
 from sloth.errors import StateError
 from sloth.files.path_exists import exists, is_file
 from sloth.model.architecture import ARCHITECTURES
-from sloth.model.artifact import Artifact
-from sloth.model.versions import Components, is_component_version
+from sloth.model.kubernetes_version_rules import Components, is_component_version
+from sloth.model.node_binary_and_image_types import Artifact
 
 _ADDONS = "addons"
 _SOURCES = "sources"  # likewise

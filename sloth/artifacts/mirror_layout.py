@@ -7,7 +7,7 @@ from pathlib import PurePosixPath
 from typing import Literal
 
 from sloth.model.architecture import AMD64
-from sloth.model.artifact import Artifact, Need
+from sloth.model.node_binary_and_image_types import Artifact, Need
 
 ARCH = AMD64
 Origin = Literal["upstream", "source"]

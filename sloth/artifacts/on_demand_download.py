@@ -10,12 +10,12 @@ from pathlib import Path
 
 from sloth.artifacts.blob_store import Store, Stored
 from sloth.artifacts.disk_full import explain_full_disk
+from sloth.artifacts.download_upstream_releases import Upstream
 from sloth.artifacts.http_download import Http
-from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.upstream import Upstream
+from sloth.artifacts.registry_mirrors_and_auth import Registries
 from sloth.contracts.provider import Emit
 from sloth.errors import SlothError
-from sloth.model.artifact import Artifact
+from sloth.model.node_binary_and_image_types import Artifact
 
 _AT_ONCE = 4  # files
 

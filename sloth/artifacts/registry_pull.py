@@ -16,15 +16,15 @@ from pathlib import Path, PurePosixPath
 from typing import Any, TypeVar
 from urllib.parse import urljoin
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from sloth.artifacts.http_download import Http, OnProgress, Refused
-from sloth.artifacts.registry_access import Endpoint, Registries, build_origin_endpoint
+from sloth.artifacts.registry_mirrors_and_auth import Endpoint, Registries, build_origin_endpoint
 from sloth.errors import MachinesError
-from sloth.files.tar import extract
+from sloth.files.extract_tar_safely import extract
 
 T = TypeVar("T")
-_INDEXES = (oci_archive.INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
-_MANIFESTS = (oci_archive.MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
+_INDEXES = (write_oci_archive.INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
+_MANIFESTS = (write_oci_archive.MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
 _NEXT = re.compile(r'<([^>]+)>\s*;\s*rel="?next')
 _TITLE = "org.opencontainers.image.title"  # `oras push` makes each file a layer, and notes its name so
 _NO_FILES = ("application/vnd.oci.empty.v1+json", "application/vnd.cncf.helm.chart.provenance.v1.prov")
@@ -152,14 +152,14 @@ class _Pull:
 
     def write(self, target: Path, arch: str, digest: str) -> None:
         manifest = self._fetch_platform_manifest(arch, digest)
-        raw = oci_archive.bytes_blob(manifest["mediaType"], manifest["raw"])
+        raw = write_oci_archive.bytes_blob(manifest["mediaType"], manifest["raw"])
         self.image_bytes = _count_bytes(manifest)
         with tempfile.TemporaryDirectory(dir=target.parent, prefix=".pull-") as folder:
             config = self._fetch_verified_blob(manifest["config"], Path(folder) / "config")
             layers = [
                 self._fetch_verified_blob(layer, Path(folder) / str(number)) for number, layer in enumerate(manifest["layers"])
             ]
-            oci_archive.write_archive(target, self.ref, config=config, layers=layers, manifest=raw)
+            write_oci_archive.write_archive(target, self.ref, config=config, layers=layers, manifest=raw)
 
     def unpack(self, target: Path) -> None:
         shutil.rmtree(target, ignore_errors=True)  # what a mirror has delivered before it failed
@@ -210,11 +210,13 @@ class _Pull:
         raw = self._request_with_auth(
             lambda extra: self.endpoint.http.read(self._url("manifests", reference), headers={**headers, **extra})
         )
-        if oci_archive.DIGEST.match(reference) and f"sha256:{hashlib.sha256(raw).hexdigest()}" != reference:
+        if write_oci_archive.DIGEST.match(reference) and f"sha256:{hashlib.sha256(raw).hexdigest()}" != reference:
             raise self._build_damage_error(reference)
         try:
             document = json.loads(raw)
-            kind = document.get("mediaType") or (oci_archive.INDEX if "manifests" in document else oci_archive.MANIFEST)
+            kind = document.get("mediaType") or (
+                write_oci_archive.INDEX if "manifests" in document else write_oci_archive.MANIFEST
+            )
             needed = ("manifests",) if kind in _INDEXES else ("config", "layers")
             if kind not in (*_INDEXES, *_MANIFESTS) or any(key not in document for key in needed):
                 raise ValueError(f"media type {kind!r}")
@@ -222,15 +224,15 @@ class _Pull:
             raise self._build_damage_error(f"manifest {reference}", str(error)) from None
         return {**document, "mediaType": kind, "raw": raw}
 
-    def _fetch_verified_blob(self, descriptor: Mapping[str, Any], path: Path) -> oci_archive.Blob:
+    def _fetch_verified_blob(self, descriptor: Mapping[str, Any], path: Path) -> write_oci_archive.Blob:
         digest, size = str(descriptor.get("digest")), int(descriptor.get("size", -1))
-        if not oci_archive.DIGEST.match(digest) or size < 0:
+        if not write_oci_archive.DIGEST.match(digest) or size < 0:
             raise self._build_damage_error(digest)
         seen = self._request_with_auth(lambda extra: self._download_blob(digest, size, path, extra))
         if f"sha256:{seen}" != digest or path.stat().st_size != size:
             raise self._build_damage_error(digest)
         self.finished_bytes += size
-        return oci_archive.Blob(media_type=str(descriptor["mediaType"]), sha256=seen, size=size, path=path)
+        return write_oci_archive.Blob(media_type=str(descriptor["mediaType"]), sha256=seen, size=size, path=path)
 
     def _download_blob(self, digest: str, size: int, path: Path, extra: Mapping[str, str]) -> str:
         seen = hashlib.sha256()
@@ -276,7 +278,7 @@ def _choose_platform_digest(ref: str, index: Mapping[str, Any], arch: str) -> st
         if (
             platform.get("os") == "linux"
             and platform.get("architecture") == arch
-            and oci_archive.DIGEST.match(str(each.get("digest")))
+            and write_oci_archive.DIGEST.match(str(each.get("digest")))
         ):
             return str(each["digest"])
     raise _build_platform_error(ref, arch)

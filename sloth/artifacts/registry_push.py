@@ -9,9 +9,9 @@ from http import HTTPStatus
 from urllib.parse import urlencode, urljoin, urlsplit
 
 from sloth.artifacts.http_download import Http, Refused
-from sloth.artifacts.oci_archive import Blob
-from sloth.artifacts.registry_access import Registries, build_origin_endpoint
+from sloth.artifacts.registry_mirrors_and_auth import Registries, build_origin_endpoint
 from sloth.artifacts.registry_pull import parse_image_reference
+from sloth.artifacts.write_oci_archive import Blob
 from sloth.net.no_proxy import is_loopback
 
 # `[http://]HOST[/PATH]`, as users name a place for images

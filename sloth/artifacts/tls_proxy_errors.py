@@ -8,7 +8,7 @@ from http import HTTPStatus
 from urllib.parse import urlsplit
 
 from sloth.errors import MachinesError
-from sloth.net.requests import TunnelRefused
+from sloth.net.http_client import TunnelRefused
 
 _CODES = ("artifacts/untrusted-certificate", "artifacts/proxy-login")
 # `verify_code` is OpenSSL's X509_V_ERR_* (x509_vfy.h) or, with truststore on macOS, an errSec* (SecBase.h).

@@ -7,24 +7,24 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
-from sloth.assistant.answer import Answer
-from sloth.assistant.progress import read_machines_with_timeout
+from sloth.assistant.answer_type import Answer
+from sloth.assistant.step_progress_and_timeouts import read_machines_with_timeout
 from sloth.errors import SlothError
-from sloth.files.yaml_writer import yaml_text
-from sloth.fleet.health import read_health
-from sloth.fleet.scope import Scope
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.fleet.quick_health_check import read_health
+from sloth.fleet.request_scope import Scope
 from sloth.kube import EVERYWHERE, ApiError
-from sloth.kube.api import Select
-from sloth.kube.applying.redact_secrets import mask_secret_values
+from sloth.kube.applying.extract_and_encrypt_secrets import mask_secret_values
 from sloth.kube.plain_table import align_columns, format_cell
 from sloth.kube.resource import format_object_key
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.selectors_patches_and_pages import Select
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import TABLE, Object
-from sloth.kube.workloads import events as event_rows
+from sloth.kube.workloads import filter_and_format_events as event_rows
 from sloth.kube.workloads.times import when
 from sloth.model.redaction import WITHHELD, redact_document
 from sloth.model.text_formatting import make_printable
-from sloth.model.user import User
+from sloth.model.user_interaction import User
 
 MOST_ROWS, MOST_EVENTS = 200, 40
 _WIDE_COLUMNS = ("Node", "IP", "Selector", "Images", "Internal-IP")

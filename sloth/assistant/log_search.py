@@ -8,11 +8,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from sloth.assistant.answer import Answer
+from sloth.assistant.answer_type import Answer
 from sloth.errors import UsageError
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.health.logs.error_lines import is_error
-from sloth.kube.api import format_label_selector
+from sloth.kube.selectors_patches_and_pages import format_label_selector
 from sloth.kube.workloads.log_lines import LogLine, LogOptions
 from sloth.kube.workloads.times import when
 from sloth.model.durations import parse_duration

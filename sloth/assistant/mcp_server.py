@@ -11,12 +11,12 @@ from mcp.server import Server
 from mcp.server.stdio import stdio_server
 
 from sloth import __version__
-from sloth.assistant.model.settings import find_shared_data
+from sloth.assistant.model.choose_llm_and_shared_data import find_shared_data
 from sloth.assistant.model.token_budget import LARGEST_RESULT, truncate_middle
 from sloth.assistant.tools.definitions import TOOLS
-from sloth.assistant.tools.toolbox import INSTRUCTIONS, Result, Toolbox
+from sloth.assistant.tools.run_tool_calls import INSTRUCTIONS, Result, Toolbox
 from sloth.errors import SlothError
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 
 OpenScope = Callable[[], AbstractAsyncContextManager[Scope]]
 

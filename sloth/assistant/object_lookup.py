@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube import EVERYWHERE, ApiError, Resource
 from sloth.kube.merge_schema import list_builtin_resources
 from sloth.kube.resource import match

@@ -12,10 +12,17 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from sloth.backup.append_only_bucket_policy import build_policy
+from sloth.backup.choose_most_current_backup import (
+    choose_most_current_backup,
+    require_certain_newest,
+    require_newer_files_readable,
+    require_unambiguous,
+)
+from sloth.backup.detect_replaced_backups import unpin_backup
 from sloth.backup.integrity import Row as Row  # noqa: PLC0414
 from sloth.backup.integrity import inspect_backup as inspect_backup  # noqa: PLC0414
 from sloth.backup.integrity import mark_superseded as mark_superseded  # noqa: PLC0414
-from sloth.backup.lineage import Lineages, read_lineages
 from sloth.backup.location import BackupLocation
 from sloth.backup.location_cache import Seen, locate_cache_file
 from sloth.backup.manifest import Manifest, UnreadableManifest, split_signature
@@ -33,29 +40,22 @@ from sloth.backup.names import (
     parse_cluster_name,
     parse_owning_backup,
 )
-from sloth.backup.newest import (
-    choose_most_current_backup,
-    require_certain_newest,
-    require_newer_files_readable,
-    require_unambiguous,
-)
-from sloth.backup.pinned_digests import unpin_backup
 from sloth.backup.retention import DAY
 from sloth.backup.scripts import UploadSettings, render_local_storage_script, render_s3_upload, send_to_folder
 from sloth.backup.state_entries import find_future_dated, find_other_location, get_keyring, get_last_location, has_backups
-from sloth.backup.upload_policy import build_policy
+from sloth.backup.track_restore_lineage import Lineages, read_lineages
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
-from sloth.files.paths import data_dir
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.files.data_and_cache_directories import data_dir
+from sloth.model.common_command_options import Options
+from sloth.model.kubernetes_version_rules import format_minor_version, minor
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec
 from sloth.model.text_formatting import pluralize
-from sloth.model.versions import format_minor_version, minor
 
 if TYPE_CHECKING:
-    from sloth.backup.search import BackupSearch
-    from sloth.object_store.url import StateUrl
+    from sloth.backup.read_only_needed_backups import BackupSearch
+    from sloth.object_store.parse_state_url import StateUrl
 
 
 def open_backup_location(options: Options, spec: ClusterSpec) -> BackupLocation:
@@ -74,7 +74,7 @@ def open_backup_location(options: Options, spec: ClusterSpec) -> BackupLocation:
 
 
 def _parse_location_url(backup: BackupSpec) -> StateUrl:
-    from sloth.object_store.url import parse_url
+    from sloth.object_store.parse_state_url import parse_url
 
     try:
         return parse_url(backup.to)
@@ -85,7 +85,7 @@ def _parse_location_url(backup: BackupSpec) -> StateUrl:
 
 
 def _resolve_credentials(access_key: Mapping[str, Any], secret_key: Mapping[str, Any]) -> dict[str, str]:
-    from sloth.contracts.secret_ref import resolve
+    from sloth.contracts.resolve_secret_references import resolve
 
     if not access_key or not secret_key:
         return {}
@@ -167,7 +167,7 @@ def search_catalogue(
 
     With `follows`, the lineage of the `named` backup decides which restores onto other machines were only rehearsals.
     """
-    from sloth.backup.search import BackupSearch
+    from sloth.backup.read_only_needed_backups import BackupSearch
 
     require_mounted(location, cluster, record)
     files = location.sizes() if files is None else files
@@ -360,7 +360,7 @@ def prepare_node_uploads(options: Options, spec: ClusterSpec, record: Record, *,
 
 
 def _list_bucket_risks(options: Options, spec: ClusterSpec) -> list[str]:
-    from sloth.backup.bucket_protection import list_upload_key_risks
+    from sloth.backup.check_bucket_delete_protection import list_upload_key_risks
 
     try:
         return list_upload_key_risks(open_backup_location(options, spec), spec.backup, options.state)

@@ -12,15 +12,9 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from typing import Any, Literal
 
+from sloth.backup.authenticate_files_with_hmac import is_sealed_manifest
 from sloth.backup.cms_decryption import MAX_START_OFFSET, find_archive_start
-from sloth.backup.inventory_file import load_inventory_once
-from sloth.backup.lineage import Lineages
-from sloth.backup.location import BackupLocation
-from sloth.backup.manifest import ALL_VOLUMES, Manifest
-from sloth.backup.manifest_trust import verify_manifest
-from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, VERIFIED, parse_backup_time, parse_cluster_name, parse_owning_backup
-from sloth.backup.original_versions import find_original_versions
-from sloth.backup.pinned_digests import (
+from sloth.backup.detect_replaced_backups import (
     describe_volume_file,
     digest_manifest,
     find_replaced_files,
@@ -29,11 +23,17 @@ from sloth.backup.pinned_digests import (
     list_expected_files,
     pin_manifest,
 )
-from sloth.backup.seal import is_sealed_manifest
+from sloth.backup.find_original_bucket_versions import find_original_versions
+from sloth.backup.find_unreadable_backups import UnreadableFile, describe_read_failure, find_unreadable_files
+from sloth.backup.inventory_file import load_inventory_once
+from sloth.backup.location import BackupLocation
+from sloth.backup.manifest import ALL_VOLUMES, Manifest
+from sloth.backup.manifest_trust import verify_manifest
+from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, VERIFIED, parse_backup_time, parse_cluster_name, parse_owning_backup
 from sloth.backup.state_entries import Keys, is_signer_trusted
-from sloth.backup.unreadable_files import UnreadableFile, describe_read_failure, find_unreadable_files
+from sloth.backup.track_restore_lineage import Lineages
 from sloth.errors import KubernetesError, StateError
-from sloth.model.volume import Volume, VolumeCopy
+from sloth.model.local_volume_types import Volume, VolumeCopy
 from sloth.object_store.object_version import Version
 
 State = Literal["whole", "partial", "damaged", "unknown"]

@@ -7,10 +7,10 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 
+from sloth.backup.authenticate_files_with_hmac import is_sealed, with_seal
 from sloth.backup.location import BackupLocation
 from sloth.backup.location_cache import Kind
 from sloth.backup.manifest import Manifest, SignedManifest
-from sloth.backup.seal import is_sealed, with_seal
 from sloth.backup.state_entries import Keys
 from sloth.errors import StateError
 
@@ -29,7 +29,7 @@ class StoredInventory:
     dismissed: Collection[str] = ()
     manifests: Mapping[str, Manifest] = field(default_factory=dict)  # of those whose contents matter to `prune`
     verified: Mapping[str, int] = field(default_factory=dict)
-    pins: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.pinned_digests
+    pins: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.detect_replaced_backups
     unchecked: Mapping[str, str] = field(default_factory=dict)  # see sloth.backup.location_cache
     notes: Mapping[str, str] = field(default_factory=dict)  # of restores: file -> text
     was_lost: bool = False  # an earlier inventory was deleted or overwritten, and no person has pruned since

@@ -9,16 +9,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from sloth.backup.authenticate_files_with_hmac import read_seal
 from sloth.backup.catalogue import catalogue
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
 from sloth.backup.integrity import Row
 from sloth.backup.inventory_file import SUFFIX
-from sloth.backup.keys import generate_backup_keys
 from sloth.backup.location import BackupLocation
-from sloth.backup.seal import read_seal
 from sloth.backup.state_entries import Keys, get_keyring, with_merged_keys
 from sloth.errors import KubernetesError
 from sloth.model.missed_changes import BACKUP_KEY, add_missed_change
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 
 
 def list_trusted_digests(location: BackupLocation, record: Record) -> set[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, fields, replace
 from typing import Literal
 
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 
 # `partial`: nothing failed, but something could not be drilled on this machine
 DrillOutcome = Literal["passed", "partial", "failed"]

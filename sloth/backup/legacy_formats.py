@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Protocol
 
-from sloth.backup.age_header import MAGIC
-from sloth.backup.encrypted_stream import decrypt_chunks
+from sloth.backup.decrypt_and_verify_stream import decrypt_chunks
+from sloth.backup.rewrap_age_header import MAGIC
+from sloth.model.local_volume_types import VolumeCopy
 from sloth.model.secret import Secret
-from sloth.model.volume import VolumeCopy
 
 
 class RestoreNote(Protocol):

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Literal
 
 from sloth.files.atomic_write import replace_file
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 from sloth.object_store.object_version import Version
 
 # manifest: backup -> pin; note: file -> text; sound, unsound: file -> its version; inventory: fingerprint of a key -> `yes`

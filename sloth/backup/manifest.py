@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, fields
 from typing import Any
 
 from sloth.backup.names import parse_owning_backup
-from sloth.model.volume import Base, VolumeCopy
+from sloth.model.local_volume_types import Base, VolumeCopy
 
 # A backup has the lowest schema that describes it: 4 with a paused volume, 3 with a base or a difference, 2 with other volumes.
 SCHEMA = 4
@@ -45,7 +45,7 @@ class Manifest:
     archive_sha256: str  # of the sealed archive
     sealed_for: str  # fingerprint (SHA-256) of the certificate that it was sealed for
     schema: int = 1
-    lineage: str = ""  # see sloth.backup.lineage
+    lineage: str = ""  # see sloth.backup.track_restore_lineage
     state_run: str = ""  # with `state_saves`, names the copy of the state in the archive; "" if there is none
     state_saves: int = 0
     replaced_keys: str = ""  # fingerprints of the keys before `sealed_for`, with blanks between them

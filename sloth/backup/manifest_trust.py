@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
-from sloth.backup.keys import check_signature, compute_fingerprint
+from sloth.backup.generate_keys_and_sign import check_signature, compute_fingerprint
 from sloth.backup.manifest import Manifest, ManifestTooNew, UnreadableManifest, split_signature
 from sloth.backup.names import MANIFEST
 from sloth.backup.state_entries import Keys

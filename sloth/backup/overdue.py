@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.model.cron import list_runs_before
+from sloth.model.cron_to_systemd_calendar import list_runs_before
 
 MISSED_RUNS = 2
 GRACE_SECONDS = 300  # seconds that a run has to store its backup before it counts as missed

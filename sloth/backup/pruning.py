@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from sloth.backup.encrypted_stream import DamagedFileError, verify_chunks
+from sloth.backup.choose_most_current_backup import choose_most_current_backup
+from sloth.backup.decrypt_and_verify_stream import DamagedFileError, verify_chunks
 from sloth.backup.full_backups import find_active_full_backups, find_required_full_backups
+from sloth.backup.generate_keys_and_sign import compute_fingerprint
 from sloth.backup.integrity import Row, StoredVolumeBackup, list_intact_volume_backups
-from sloth.backup.keys import compute_fingerprint
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
-from sloth.backup.newest import choose_most_current_backup
 from sloth.backup.retention import find_misordered_backups, select_backups_to_keep
 from sloth.backup.state_entries import (
     find_future_dated,
@@ -23,8 +23,8 @@ from sloth.backup.state_entries import (
 )
 from sloth.backup.volume_selection import matches_any_pattern
 from sloth.backup.wal.pruning import select_wal_bases
-from sloth.model.cron import list_runs_before
-from sloth.model.record import Record
+from sloth.model.cron_to_systemd_calendar import list_runs_before
+from sloth.model.saved_cluster_state import Record
 
 
 @dataclass(frozen=True)

@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.backup.volume_selection import DATABASE_LABEL, LABEL, is_selected, list_required_claims
+from sloth.model.local_volume_types import Volume, get_csi_driver_and_handle, parse_persistent_volume
 from sloth.model.replicated_volumes import COPY_OF, INSTANCE_OF
 from sloth.model.spec import BackupVolumesSpec
-from sloth.model.volume import Volume, get_csi_driver_and_handle, parse_persistent_volume
 
 SCRATCH = "sloth.dev/scratch"  # a label of the claims under which a restore fills new volumes
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace
 
 from sloth.backup.state_entries import get_unfinished_restore
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 
 _KEY = "way_back"

@@ -18,7 +18,7 @@ from itertools import product
 from shlex import quote, split
 
 from sloth.backup.names import MARK
-from sloth.backup.timer import OWN, SEND
+from sloth.backup.remove_systemd_timer import OWN, SEND
 from sloth.model.host_requirements import EVICTION_PERCENT, LARGE_DISK
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec

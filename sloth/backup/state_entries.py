@@ -7,11 +7,11 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from secrets import token_hex
 from typing import Any
 
-from sloth.backup.certificate import compute_fingerprint, is_successor_of, list_replaced_fingerprints
+from sloth.backup.read_key_certificate import compute_fingerprint, is_successor_of, list_replaced_fingerprints
 from sloth.errors import StateError
 from sloth.model.cluster_id import get_cluster_id
-from sloth.model.record import Record
 from sloth.model.run_history import MAX_RUNS, RunHistory
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 
 # Kept when the cluster is deleted.

@@ -13,14 +13,14 @@ from sloth.backup.location import Report
 from sloth.backup.location_cache import Seen
 from sloth.errors import StateError
 from sloth.files.atomic_write import explain_read_errors, explain_write_errors, replace_file, sync_folder
-from sloth.files.folders import folder_exists, private
+from sloth.files.directory_helpers import folder_exists, private
 from sloth.files.path_exists import is_file
 from sloth.model.secret import Secret
 from sloth.object_store.object_version import Version
 
 if TYPE_CHECKING:
-    from sloth.object_store.store import ObjectStore
-    from sloth.object_store.url import StateUrl
+    from sloth.object_store.compare_and_swap_store import ObjectStore
+    from sloth.object_store.parse_state_url import StateUrl
 
 DECRYPTED_PREFIX = "opened-"  # folders with opened backups, in the cluster's folder
 _CHUNK_BYTES = 1 << 20  # bytes
@@ -257,6 +257,6 @@ def open_location(address: StateUrl, credentials: dict[str, str] | None = None) 
     """
     if address.scheme == "file":
         return DirectoryLocation(address.folder)
-    from sloth.object_store.store import connect
+    from sloth.object_store.compare_and_swap_store import connect
 
     return BucketLocation(connect(address, credentials))

@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
+from sloth.model.node_step_types import Ask, Script, run_step
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Script, run_step
 
 LIFETIME = timedelta(days=365)
 _CERTIFICATE, _KEY = "client-certificate-data", "client-key-data"

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from shlex import quote
 
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_step, run_steps
-from sloth.node_setup.admin_access import Admin
+from sloth.model.node_step_types import Ask, Do, Retry, Script, Step, Wait, run_step, run_steps
+from sloth.node_setup.admin_kubectl_commands import Admin
 from sloth.node_setup.file_templates import Texts
 
 _TEXTS = Texts(__package__)

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import PhaseRun, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 
 _KEY = "rotations_begun"
 _COMMANDS = {"certificates": "sloth certs rotate", "mesh keys": "sloth certs rotate --mesh-keys"}

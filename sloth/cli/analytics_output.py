@@ -11,8 +11,9 @@ from pathlib import Path
 from shutil import get_terminal_size
 from typing import NamedTuple
 
-from sloth.analytics.cost import Grouping
-from sloth.analytics.usage_history import DAY, HOUR
+from sloth.analytics.parse_usage_history import DAY, HOUR
+from sloth.analytics.split_node_cost_among_pods import Grouping
+from sloth.assistant.insights.build_requested_report import Question, build_report
 from sloth.assistant.insights.cluster_data import Evidence
 from sloth.assistant.insights.cost import report_cost
 from sloth.assistant.insights.findings import Finding, Outlook, Report, add_plans
@@ -24,13 +25,12 @@ from sloth.assistant.insights.report_format import (
     format_table,
     format_time_until_full,
 )
-from sloth.assistant.insights.report_requests import Question, build_report
-from sloth.cli.cluster_selection import format_plans, run_in_scope
+from sloth.cli.select_assistant_cluster import format_plans, run_in_scope
 from sloth.errors import UsageError
-from sloth.fleet.scope import Scope
-from sloth.model.options import Options, Outcome
+from sloth.fleet.request_scope import Scope
+from sloth.model.common_command_options import Options, Outcome
 from sloth.terminal.charts import ASCII, ChartSymbols, choose_chart_symbols, draw_axis, draw_bar, draw_columns
-from sloth.terminal.times import age
+from sloth.terminal.format_time import age
 
 _MAX_ROWS = 20
 _PLAIN = str.maketrans({"→": "->", "…": "...", "“": '"', "”": '"'})

@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.cli.cluster_selection import Context, Kubeconfig, Namespace
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.cli.select_assistant_cluster import Context, Kubeconfig, Namespace
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Words = Annotated[list[str] | None, typer.Argument(help="The question. Default: a conversation.", show_default=False)]
 ModelOnly = Annotated[bool, typer.Option("--model-only", help="Give every question to the model.")]

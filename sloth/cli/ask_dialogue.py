@@ -10,20 +10,20 @@ from dataclasses import asdict, dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
 
-from sloth.assistant.answer import Answer
-from sloth.assistant.conversation import Memory, Use, answer_question
+from sloth.assistant.answer_one_question import Memory, Use, answer_question
+from sloth.assistant.answer_type import Answer
 from sloth.assistant.intents.did_you_mean import UnparsedSentenceError
 from sloth.assistant.intents.object_questions import build_help_answer
-from sloth.assistant.progress import show_progress
-from sloth.cli.approve import approve_or_reject_plan
-from sloth.cli.cluster_selection import choose_cluster, format_answer, run_in_cluster
+from sloth.assistant.step_progress_and_timeouts import show_progress
+from sloth.cli.approve_assistant_plan import approve_or_reject_plan
+from sloth.cli.select_assistant_cluster import choose_cluster, format_answer, run_in_cluster
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.fleet.cluster_sources import Source
-from sloth.fleet.scope import Scope
-from sloth.model.options import Options, Outcome
+from sloth.fleet.request_scope import Scope
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import make_printable
-from sloth.runtime.run_command import execute
-from sloth.runtime.terminal_user import say
+from sloth.runtime.execute_and_print_outcome import execute
+from sloth.runtime.terminal_prompts_and_progress import say
 from sloth.terminal.json_view import get_error_data
 
 _DECISION = re.compile(r"(?:sloth )?(approve|reject) ([0-9a-f]{4,64})", re.IGNORECASE)

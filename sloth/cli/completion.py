@@ -11,11 +11,11 @@ from typing import Any, Literal
 from typer._click.shell_completion import CompletionItem
 from typer._completion_shared import get_completion_script
 
-from sloth.cli.command_line import CommandLine, split_command_line
+from sloth.cli.find_command_in_arguments import CommandLine, split_command_line
 from sloth.errors import SlothError
-from sloth.model.options import Options
-from sloth.runtime.spec import data_root, peek_local_record
-from sloth.runtime.spec_search import find_spec_files, peek_document, peek_spec
+from sloth.model.common_command_options import Options
+from sloth.runtime.find_spec_files import find_spec_files, peek_document, peek_spec
+from sloth.runtime.load_spec_and_state import data_root, peek_local_record
 
 Source = Callable[[Options], Iterable[str]]
 _MAX_NODES = 5000  # of a cluster, in Kubernetes

@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.cli.cluster_selection import Context, Kubeconfig
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import Yes
+from sloth.cli.select_assistant_cluster import Context, Kubeconfig
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import Yes
 
 Quick = Annotated[bool, typer.Option("--quick", help="A few short tests of each area, which leave other pods alone.")]
 Focus = Annotated[str, typer.Option("--focus", metavar="REGEX", help="Only tests whose name matches.", show_default=False)]
@@ -52,10 +52,10 @@ def register(app: typer.Typer) -> None:
         """Run Kubernetes' conformance tests in a cluster, and keep the files for a certification."""
         from dataclasses import replace
 
-        from sloth.cli.cluster_selection import choose_cluster
+        from sloth.cli.select_assistant_cluster import choose_cluster
         from sloth.operations.conformance.actions import Target, run_conformance, stop_conformance
         from sloth.operations.conformance.settings import choose_settings
-        from sloth.runtime.clusters import Fleet, Selection
+        from sloth.runtime.list_and_connect_clusters import Fleet, Selection
 
         settings = choose_settings(quick=quick, focus=focus, skip=skip, processes=parallel, registry=registry)
         options, source, name = choose_cluster(options, context, kubeconfig)

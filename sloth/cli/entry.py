@@ -10,13 +10,13 @@ import gc
 import os
 import sys
 
-from sloth.model import secret_variables
-from sloth.runtime.run_command import configure_streams
+from sloth.model import hide_secret_env_variables
+from sloth.runtime.execute_and_print_outcome import configure_streams
 
 
 def run() -> None:
     """Run the command line, and exit."""
-    secret_variables.hide_secret_variables()
+    hide_secret_env_variables.hide_secret_variables()
     if sys.argv[1:2] == ["kube"] and "_SLOTH_COMPLETE" not in os.environ:
         from sloth.cli.kube.command import run as run_kube
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from sloth.cli.command_line import CommandLine, index_options, split_at_double_dash
-from sloth.runtime.forwarded_arguments import has_forwarded_arguments, is_meant_for_program
+from sloth.cli.find_command_in_arguments import CommandLine, index_options, split_at_double_dash
+from sloth.runtime.detect_misread_options import has_forwarded_arguments, is_meant_for_program
 
 # Docker and kubectl need these flags. sloth passes stdin on, and gives the program a terminal whenever it has one.
 _TERMINAL_FLAGS = ("-i", "-t", "-it", "-ti", "--stdin", "--tty", "--interactive")

@@ -8,11 +8,11 @@ from typing import Annotated, Any
 import typer
 from typer.main import get_command
 
-from sloth.cli.command_line import split_command_line
-from sloth.cli.explain import explain_code, explain_field, is_code
+from sloth.cli.explain_code_or_spec_field import explain_code, explain_field, is_code
+from sloth.cli.find_command_in_arguments import split_command_line
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.help_text import format_command_help, format_full_help, format_overview
 
 Topic = Annotated[
@@ -48,7 +48,7 @@ def _as_outcome(text: str) -> Outcome:
 
 
 def _format_kube_help(words: Sequence[str]) -> str:
-    from sloth.cli.kube.arguments import VERBS
+    from sloth.cli.kube.declare_subcommands import VERBS
     from sloth.cli.kube.help import format_subcommand_help, overview
     from sloth.cli.kube.parser import Parser
     from sloth.cli.kube.subcommand_lookup import find
@@ -61,8 +61,8 @@ def _explain_topic(root: Any, words: list[str]) -> Outcome:
     from sloth import registry
     from sloth.addon_manager.definition import TEMPLATES
     from sloth.cli.providers import show_provider
-    from sloth.cli.usage_errors import guess_command
-    from sloth.config.problem import find_similar_word
+    from sloth.cli.suggest_corrected_command import guess_command
+    from sloth.config.format_validation_errors import find_similar_word
 
     topic, providers = ".".join(words), registry.names("providers")
     if topic in providers:

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from sloth.hints import add_program_path, add_selection_options
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.add_options_to_hints import add_program_path, add_selection_options
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 if TYPE_CHECKING:
     from sloth.config.starter_specs import Answers
@@ -82,11 +82,11 @@ def register(app: typer.Typer) -> None:
 
         if options.output != "text" or not should_write_file():
             return draft("")
-        from sloth.cli import init_file
+        from sloth.cli import init_write_spec_file
 
-        path, taken = init_file.choose_spec_path(options), init_file.list_taken_names(options)
-        text = draft(init_file.derive_cluster_name(path.resolve().parent, taken)).text
-        init_file.create_spec_file(path, text)
+        path, taken = init_write_spec_file.choose_spec_path(options), init_write_spec_file.list_taken_names(options)
+        text = draft(init_write_spec_file.derive_cluster_name(path.resolve().parent, taken)).text
+        init_write_spec_file.create_spec_file(path, text)
         return _report_created_spec(options, path, text, taken, next_command="sloth plan" if source or template else "sloth up")
 
 
@@ -99,10 +99,10 @@ def draft_spec(
     options: Options, name: str, provider: str | None, template: str | None, *, distribution: str | None, http_ports: bool | None
 ) -> Outcome:
     """Return the spec of a provider, of a template, or of the user's answers."""
-    from sloth.clouds.node_identity import find_cloud
-    from sloth.config.starter_addons import disable_bundled_ingress
+    from sloth.clouds.track_machine_cloud_identity import find_cloud
+    from sloth.config.add_cloud_addons_to_new_spec import disable_bundled_ingress
     from sloth.config.starter_specs import render_starter_spec
-    from sloth.runtime.linked_clusters import list_used_cidrs
+    from sloth.runtime.read_linked_clusters import list_used_cidrs
 
     render_starter_spec(name)  # refuses a wrong name before any question
     taken = list_used_cidrs(options, besides=name)
@@ -173,8 +173,8 @@ def _report_created_spec(options: Options, path: Path, text: str, taken: list[st
 
 def _list_required_env_variables(spec: dict[str, Any]) -> list[str]:
     """List the environment variables that the spec refers to, and the unset variables that its clouds need for a login."""
-    from sloth.clouds.node_identity import find_cloud
-    from sloth.config.yaml_tree import Mark, build_tree
+    from sloth.clouds.track_machine_cloud_identity import find_cloud
+    from sloth.config.yaml_tree_with_positions import Mark, build_tree
 
     fields = build_tree(spec, Mark("", 1, 1)).walk()
     variables = [tree.value for path, tree in fields if path[-1:] == ("env",) and isinstance(tree.value, str)]
@@ -188,7 +188,7 @@ def _list_required_env_variables(spec: dict[str, Any]) -> list[str]:
 def _check_spec_source_options(provider: str | None, template: str | None, source: str | None) -> None:
     """Raise UsageError for an unknown provider, or if several options say what the spec is made from."""
     from sloth import registry
-    from sloth.config.problem import find_similar_word, format_value
+    from sloth.config.format_validation_errors import find_similar_word, format_value
     from sloth.config.starter_specs import describe_provider
     from sloth.errors import UsageError
 
@@ -214,7 +214,7 @@ def _check_distribution_and_ports(source: str | None, distribution: str | None) 
     """Raise UsageError if --distribution or --http-ports is invalid regardless of the template."""
     from sloth import registry
     from sloth.cli.init_questions import list_distributions
-    from sloth.config.problem import find_similar_word, format_value
+    from sloth.config.format_validation_errors import find_similar_word, format_value
     from sloth.errors import UsageError
 
     if source is not None:
@@ -237,7 +237,7 @@ def _check_distribution_and_ports(source: str | None, distribution: str | None) 
 def _apply_distribution_and_ports(text: str, name: str, distribution: str | None, http_ports: bool | None) -> str:
     """Apply --distribution and --http-ports to a template. Raises UsageError if either option would have no effect."""
     from sloth import registry
-    from sloth.clouds.node_identity import find_cloud
+    from sloth.clouds.track_machine_cloud_identity import find_cloud
     from sloth.config.starter_specs import open_http_ports, set_distribution
     from sloth.errors import UsageError
     from sloth.files.yaml_edit import YamlEditor
@@ -257,7 +257,7 @@ def _apply_distribution_and_ports(text: str, name: str, distribution: str | None
 def _convert_other_tool_file(options: Options, source: str, name: str | None, default_name: str) -> Outcome:
     from sloth.config.starter_specs import render_starter_spec
     from sloth.operations.importing.actions import NEW_CLUSTER, import_spec
-    from sloth.runtime.terminal_user import say
+    from sloth.runtime.terminal_prompts_and_progress import say
 
     if name is not None:
         render_starter_spec(name)  # refuses a wrong name
@@ -274,7 +274,7 @@ def _render_template_spec(name: str, template: str, taken: list[str]) -> str:
     from sloth.config.starter_specs import choose_free_networks, list_spec_templates, render_starter_spec
 
     if template not in list_spec_templates():
-        from sloth.managed.first_spec import list_managed_services, render_managed_spec
+        from sloth.managed.generate_initial_spec import list_managed_services, render_managed_spec
 
         if service := list_managed_services().get(template):
             return render_managed_spec(name, service)
@@ -292,11 +292,11 @@ def _render_spec_from_answers(options: Options, name: str, answers: Answers, tak
     """Return the spec of these answers. Raises ConfigError."""
     from sloth import registry
     from sloth.cli.providers import summarize_provider
-    from sloth.clouds.node_identity import find_cloud
+    from sloth.clouds.track_machine_cloud_identity import find_cloud
+    from sloth.config.add_cloud_addons_to_new_spec import add_cloud_addons, disable_bundled_ingress
     from sloth.config.load import load
-    from sloth.config.starter_addons import add_cloud_addons, disable_bundled_ingress
     from sloth.config.starter_specs import choose_free_networks, render_spec_from_answers
-    from sloth.managed.first_spec import render_managed_spec
+    from sloth.managed.generate_initial_spec import render_managed_spec
 
     if service := registry.managed(answers.service):
         text = render_managed_spec(name, service, {**answers.fields, "count": answers.workers})

@@ -10,19 +10,19 @@ from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
 from sloth import registry
-from sloth.config.problem import suggest_choice
+from sloth.config.add_cloud_addons_to_new_spec import find_addon_values, list_addon_credentials, list_cloud_addons
+from sloth.config.format_validation_errors import suggest_choice
 from sloth.config.schema_assembly import DEFAULT_PROVIDER
-from sloth.config.starter_addons import find_addon_values, list_addon_credentials, list_cloud_addons
 from sloth.config.starter_specs import Answers, describe_provider, list_spec_templates
-from sloth.contracts.cloud import Cloud
-from sloth.contracts.managed import Managed
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.contracts.managed_service_plugin_base import Managed
 from sloth.errors import SlothError, UsageError
-from sloth.managed.first_spec import describe_fee_and_support, example_pool_fields, list_managed_services
+from sloth.managed.generate_initial_spec import describe_fee_and_support, example_pool_fields, list_managed_services
 from sloth.model.host_requirements import get_host_needs
 from sloth.model.spec import KubernetesSpec
-from sloth.object_store.url import parse_url
-from sloth.runtime.price_list import fetch_monthly_price, fits_control_plane, price_list
-from sloth.runtime.terminal_user import fit_to_terminal, read_answer, say
+from sloth.object_store.parse_state_url import parse_url
+from sloth.runtime.fetch_cloud_prices import fetch_monthly_price, fits_control_plane, price_list
+from sloth.runtime.terminal_prompts_and_progress import fit_to_terminal, read_answer, say
 
 _MAX_SIZES_SHOWN = 8  # sizes
 T = TypeVar("T")

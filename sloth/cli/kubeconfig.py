@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.duration_option import DurationOption
 
 if TYPE_CHECKING:
-    from sloth.model.record import Record
+    from sloth.model.saved_cluster_state import Record
     from sloth.operations.logins.actions import Kubeconfig
 
 _NOT_OWNER = stat.S_IRWXG | stat.S_IRWXO
@@ -65,7 +65,7 @@ def register(app: typer.Typer) -> None:
         values = {"--user": user, "--group": group or None, "--ttl": ttl, "--tenant": tenant, "--namespace": namespace}
         given = {name: value for name, value in values.items() if value is not None}
         if token:
-            from sloth.cli.kubeconfig_token import issue_exec_credential
+            from sloth.cli.kubeconfig_credential_plugin import issue_exec_credential
 
             return issue_exec_credential(options, alone=not (given or oidc or merge))
         if not given and not oidc:
@@ -111,7 +111,7 @@ def _print_or_merge_login(options: Options, made: Kubeconfig, *, merge: bool, ha
 def export_admin_kubeconfig(options: Options, *, merge: bool) -> Outcome:
     """Return the administrator's kubeconfig, or with `merge` add it to the local kubeconfig. Raises SlothError."""
     from sloth.kube.pem import describe_validity_problem
-    from sloth.runtime.api_access import load_admin_kubeconfig, parse_kubeconfig
+    from sloth.runtime.connect_kubernetes_client import load_admin_kubeconfig, parse_kubeconfig
 
     record, text = load_admin_kubeconfig(options)
     name = record.cluster
@@ -143,7 +143,7 @@ def _make_output_private(options: Options) -> None:
 
 
 def _notify_if_api_closed(options: Options, record: Record) -> None:
-    from sloth.runtime.api_access import is_api_closed
+    from sloth.runtime.connect_kubernetes_client import is_api_closed
 
     name = record.cluster
     if is_api_closed(record):
@@ -153,11 +153,11 @@ def _notify_if_api_closed(options: Options, record: Record) -> None:
 
 
 def _merge_kubeconfig(options: Options, cluster: str, text: str) -> Path:
-    from sloth.files.paths import cluster_dir
+    from sloth.files.data_and_cache_directories import cluster_dir
     from sloth.runtime.kubeconfig_merge import load, merge_kubeconfig
     from sloth.runtime.kubeconfig_remove import remember_merged_file
-    from sloth.runtime.kubeconfig_update import remember_address
-    from sloth.runtime.spec import data_root
+    from sloth.runtime.load_spec_and_state import data_root
+    from sloth.runtime.update_kubeconfig_address import remember_address
 
     path, notes = merge_kubeconfig(text)
     folder = cluster_dir(data_root(options), cluster)

@@ -10,7 +10,7 @@ from typing import Any
 import typer
 from typer.main import get_group
 
-from sloth.runtime.command import Group
+from sloth.runtime.cli_command import Group
 
 
 class LazyCommands(UserDict[str, Any]):

@@ -9,8 +9,8 @@ from typing import Any
 import typer
 
 from sloth.errors import SlothError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 
 def register(app: typer.Typer) -> None:
@@ -19,8 +19,8 @@ def register(app: typer.Typer) -> None:
     @subcommand(app, "list")
     def list_(options: Options) -> Outcome:
         """List your clusters: nodes, version, provider and the spec's folder. Reads the state, and asks no node."""
-        from sloth.runtime.spec import list_cluster_names
-        from sloth.runtime.spec_search import is_cluster_selected
+        from sloth.runtime.find_spec_files import is_cluster_selected
+        from sloth.runtime.load_spec_and_state import list_cluster_names
 
         warnings: list[str] = []
         rows = [_describe_cluster(options, name, warnings) for name in list_cluster_names(options)]
@@ -31,8 +31,8 @@ def register(app: typer.Typer) -> None:
 
 
 def _describe_cluster(options: Options, name: str, warnings: list[str]) -> dict[str, Any]:
-    from sloth.model.record import Record
-    from sloth.runtime.spec import find_spec_folder, state_of
+    from sloth.model.saved_cluster_state import Record
+    from sloth.runtime.load_spec_and_state import find_spec_folder, state_of
 
     folder = str(find_spec_folder(options, name) or "")
     row: dict[str, Any] = {"name": name, "nodes": None, "version": "", "providers": [], "folder": folder, "error": ""}

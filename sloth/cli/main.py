@@ -12,10 +12,10 @@ from sloth.build_commit import find_commit
 from sloth.cli.kube import typer_command as kube
 from sloth.cli.lazy_groups import add_lazy_group
 from sloth.cli.root_command import Root
-from sloth.model.commands import GROUPS
-from sloth.model.options import Options
+from sloth.model.cli_command_catalogue import GROUPS
+from sloth.model.common_command_options import Options
 from sloth.operations.health import command as health
-from sloth.runtime.run_command import configure_streams, handle_stdout_error
+from sloth.runtime.execute_and_print_outcome import configure_streams, handle_stdout_error
 
 app = typer.Typer(
     name="sloth",

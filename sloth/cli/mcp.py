@@ -8,10 +8,10 @@ from importlib.util import find_spec
 
 import typer
 
-from sloth.cli.cluster_selection import Context, Kubeconfig, Namespace, choose_cluster
-from sloth.model.options import Options, Outcome
-from sloth.model.user import User
-from sloth.runtime.command import subcommand
+from sloth.cli.select_assistant_cluster import Context, Kubeconfig, Namespace, choose_cluster
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.user_interaction import User
+from sloth.runtime.cli_command import subcommand
 
 
 def register(app: typer.Typer) -> None:
@@ -24,7 +24,7 @@ def register(app: typer.Typer) -> None:
 
         _require_extra()
         from sloth.assistant.mcp_server import serve_stdio
-        from sloth.fleet.scope import open_owner_scope
+        from sloth.fleet.request_scope import open_owner_scope
 
         chosen, source, name = choose_cluster(options, context, kubeconfig)
         non_interactive = replace(chosen, user=User(), log_file=False)  # a question would be read from the protocol's stream

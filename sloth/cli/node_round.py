@@ -12,10 +12,10 @@ def run() -> None:
     gc.set_threshold(20_000)  # as in `sloth.cli.entry`, and before most imports
     from sloth.cli import entry
     from sloth.errors import SlothError
-    from sloth.model.maintenance import RUN_FOLDER
-    from sloth.node_setup.maintenance.steps import HOME, SECRETS
+    from sloth.model.maintenance_settings import RUN_FOLDER
+    from sloth.node_setup.maintenance.install_and_remove_steps import HOME, SECRETS
     from sloth.node_setup.state_copy import FOLDER
-    from sloth.operations.maintenance.failed_start import record_successful_start, report_failed_start
+    from sloth.operations.maintenance.notify_failed_start import record_successful_start, report_failed_start
     from sloth.runtime.maintenance.node_workspace import enter_node_workspace
 
     try:
@@ -28,7 +28,7 @@ def run() -> None:
     options, loaded = entered
     record_successful_start(Path(HOME), loaded)
     if "workers" in loaded.spec.self_heal:
-        from sloth.operations.autoscaler.applied_state import ensure_pulumi_installed
+        from sloth.operations.autoscaler.prepare_state_and_pulumi import ensure_pulumi_installed
 
         try:
             ensure_pulumi_installed(loaded)

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from sloth.errors import UsageError
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.install_hints import suggest_extra_install
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 if TYPE_CHECKING:
-    from sloth.contracts.cloud import Cloud
+    from sloth.contracts.cloud_plugin_base import Cloud
     from sloth.contracts.provider import Provider
 
 Name = Annotated[str, typer.Argument(help="Name from `sloth providers list`.", show_default=False)]
@@ -76,10 +76,10 @@ def _query_account_offer(plugin: Provider, options: Options) -> dict[str, Any]:
 
     The account comes from the spec, or else from the credentials in the environment.
     """
-    from sloth.contracts.cloud import Cloud
+    from sloth.contracts.cloud_plugin_base import Cloud
     from sloth.model.spec import ClusterSpec
+    from sloth.runtime.load_spec_and_state import load
     from sloth.runtime.pulumi import query_catalogue
-    from sloth.runtime.spec import load
 
     if not isinstance(plugin, Cloud):
         raise UsageError(
@@ -115,7 +115,7 @@ def _query_account_offer(plugin: Provider, options: Options) -> dict[str, Any]:
 
 def summarize_provider(plugin: Provider) -> dict[str, Any]:
     """Return a provider's table row: name, kind, description, features, and whether its SDK is installed."""
-    from sloth.contracts.cloud import Cloud
+    from sloth.contracts.cloud_plugin_base import Cloud
 
     cloud = plugin if isinstance(plugin, Cloud) else None
     return {
@@ -131,7 +131,7 @@ def summarize_provider(plugin: Provider) -> dict[str, Any]:
 def describe_provider(plugin: Provider) -> dict[str, Any]:
     """Return a provider's summary together with its credentials, options and an example spec."""
     from sloth.config.schema_assembly import assemble_schema, pool_schema, provider_pool_fields, resolve_ref
-    from sloth.contracts.cloud import Cloud
+    from sloth.contracts.cloud_plugin_base import Cloud
 
     document = assemble_schema((plugin.name,), ())
     options = document["properties"]["spec"]["properties"]["providers"]["properties"][plugin.name]["properties"]
@@ -154,7 +154,7 @@ def describe_provider(plugin: Provider) -> dict[str, Any]:
 
 def _list_credentials(plugin: Provider, fields: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:
     """Credentials of a cloud; for other providers, the options that refer to secrets."""
-    from sloth.contracts.cloud import Cloud
+    from sloth.contracts.cloud_plugin_base import Cloud
 
     for each in plugin.credentials if isinstance(plugin, Cloud) else ():
         field = f"spec.providers.{plugin.name}.{each.option}" if each.option else ""
@@ -245,6 +245,6 @@ def _format_option(field: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _print_provider_table(rows: list[dict[str, Any]], options: Options) -> None:
-    from sloth.terminal.tables import print_providers_table
+    from sloth.terminal.node_doctor_provider_tables import print_providers_table
 
     print_providers_table(rows, options)

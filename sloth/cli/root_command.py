@@ -12,9 +12,9 @@ import typer
 from typer._click import exceptions as click
 from typer.core import TyperGroup
 
-from sloth.cli.command_line import CommandLine, is_go_style_flag, split_at_double_dash, split_command_line
+from sloth.cli.find_command_in_arguments import CommandLine, is_go_style_flag, split_at_double_dash, split_command_line
 from sloth.cli.lazy_groups import LazyCommands
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.text_formatting import make_printable
 from sloth.runtime.help_text import format_overview
 
@@ -64,8 +64,8 @@ class Root(TyperGroup):
                 typer.echo(error.message)
                 if not words:
                     raise typer.Exit(error.exit_code) from None
-            from sloth.cli.usage_errors import explain_usage_error
-            from sloth.runtime.error_report import report_error
+            from sloth.cli.suggest_corrected_command import explain_usage_error
+            from sloth.runtime.show_errors import report_error
 
             failure = explain_usage_error(self, words, error)
             if options.output == "json":  # a script that captures stdout still has the cause in its log

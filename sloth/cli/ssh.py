@@ -10,9 +10,9 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.managed.unsupported_commands import NO_SHELL
-from sloth.model.command_needs import INDEPENDENT, Command
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.command_preconditions import INDEPENDENT, Command
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 _SSH = Command("ssh", INDEPENDENT, on_managed=NO_SHELL, needs_distribution=False)
 
@@ -36,9 +36,9 @@ def open_shell(options: Options, name: str, command: list[str]) -> Outcome:
     """Open a shell or run `command` on the node `name`. The outcome has the remote exit code. Raises SlothError."""
     from sloth.phases.find_machines import Survey
     from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
-    from sloth.runtime.context import run_context
-    from sloth.ssh.interactive import Streams
-    from sloth.ssh.session import interactive
+    from sloth.runtime.run_context import run_context
+    from sloth.ssh.interactive_shell import Streams
+    from sloth.ssh.step_batch_session import interactive
 
     with run_context(options, find_spec_with_dropped_hosts(options), _SSH, lock=False, quiet=True) as context:
         cluster = context.run([Survey()], context.cluster(as_recorded=True))

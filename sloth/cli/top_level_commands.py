@@ -5,20 +5,20 @@ from __future__ import annotations
 import typer
 
 from sloth.cli import (
-    analytics,
-    approve,
+    approve_assistant_plan,
     ask,
     conformance,
-    explain,
-    gitops,
+    explain_code_or_spec_field,
+    forecast_cost_suggest_commands,
     init,
     kubeconfig,
     list_clusters,
     mcp,
-    scan,
+    propose_and_reconcile_commands,
+    security_scan_command,
     ssh,
-    ui,
     validate,
+    web_ui_command,
 )
 from sloth.cli import help as help_command
 from sloth.cli.offboard import command as offboard
@@ -37,7 +37,7 @@ from sloth.operations.state import unlock_command as unlock
 def register(app: typer.Typer) -> None:
     """Add the commands."""
     for module in (
-        init, validate, plan, up, recover, ssh, kubeconfig, export, down, doctor, unlock, explain, help_command,
-        list_clusters, power, maintain, offboard, outdated, gitops, ui, conformance, ask, approve, analytics, mcp, scan,
+        init, validate, plan, up, recover, ssh, kubeconfig, export, down, doctor, unlock, explain_code_or_spec_field, help_command,
+        list_clusters, power, maintain, offboard, outdated, propose_and_reconcile_commands, web_ui_command, conformance, ask, approve_assistant_plan, forecast_cost_suggest_commands, mcp, security_scan_command,
     ):  # fmt: skip
         module.register(app)

@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.cli.ui_dependencies import require_web_extra
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import Group, subcommand
+from sloth.cli.check_ui_libraries import require_web_extra
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import Group, subcommand
 from sloth.runtime.duration_option import DurationOption
 
 Name = Annotated[str, typer.Argument(help="The user's name, without the prefix `sloth:`.", show_default=False)]

@@ -11,13 +11,13 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.state.passphrase import normalize_passphrase
 from sloth.terminal.console import print_table, stdout
-from sloth.web.callers import Session
-from sloth.web.login.keys import Keys
-from sloth.web.login.store import Store, get_ui_directory
-from sloth.web.login.tokens import Tokens
+from sloth.web.caller_and_session_types import Session
+from sloth.web.login.api_tokens import Tokens
+from sloth.web.login.signing_and_encryption_keys import Keys
+from sloth.web.login.user_session_database import Store, get_ui_directory
 from sloth.web.login.users import User, Users
 
 

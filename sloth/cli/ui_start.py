@@ -7,13 +7,13 @@ import sys
 from contextlib import ExitStack
 from dataclasses import asdict, replace
 
-from sloth.cli.browser import open_browser
+from sloth.cli.open_secret_url_in_browser import open_browser
 from sloth.errors import UsageError
-from sloth.model.guessable_secrets import work_for_owner
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.mask_guessable_secrets import work_for_owner
 from sloth.model.redaction import redact
-from sloth.runtime.run_command import show_outcome
-from sloth.runtime.spec import load
+from sloth.runtime.execute_and_print_outcome import show_outcome
+from sloth.runtime.load_spec_and_state import load
 from sloth.web.startup import StartupInfo, TeamSettings, serve_owner, serve_team
 
 
@@ -22,7 +22,7 @@ def serve_ui(options: Options, team: TeamSettings, *, demo: bool, port: int | No
     _check_options(options, team, demo=demo, port=port)
     cluster = options.cluster
     if options.files or options.env:
-        from sloth.runtime.spec_conflicts import remember_unapplied_spec  # loads the engine
+        from sloth.runtime.refuse_wrong_spec import remember_unapplied_spec  # loads the engine
 
         loaded = load(options)
         cluster = loaded.spec.name

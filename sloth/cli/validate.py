@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import pluralize
-from sloth.runtime.command import SpecFile, subcommand, take_spec_argument
+from sloth.runtime.cli_command import SpecFile, subcommand, take_spec_argument
 
 
 def register(app: typer.Typer) -> None:
@@ -19,10 +19,10 @@ def register(app: typer.Typer) -> None:
         from sloth.addon_manager.spec_warnings import list_addon_warnings
         from sloth.config.default_addons import with_defaults
         from sloth.config.rules.maintenance import warn_of_ineffective_fields
-        from sloth.contracts.cloud_spec import CloudSpec
-        from sloth.runtime.addon_paths import require_addon_paths
+        from sloth.contracts.read_and_check_cloud_settings import CloudSpec
+        from sloth.runtime.check_addon_files import require_addon_paths
         from sloth.runtime.kubernetes_version import untested_warnings
-        from sloth.runtime.spec import list_installed_addons, load, peek_local_record
+        from sloth.runtime.load_spec_and_state import list_installed_addons, load, peek_local_record
         from sloth.versions.removed_settings import find_removed_settings
 
         loaded = load(options, offline=True)

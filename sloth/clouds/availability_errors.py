@@ -6,10 +6,16 @@ import difflib
 import re
 from collections.abc import Collection, Mapping, Sequence
 
-from sloth.clouds.pool_matching import PoolRequest, describe_shortfall, images_for_architecture, is_bootable, look_up_size
-from sloth.clouds.prices import suggest_substitute_size
+from sloth.clouds.bill_items_and_substitute_size import suggest_substitute_size
+from sloth.clouds.match_pool_to_catalogue import (
+    PoolRequest,
+    describe_shortfall,
+    images_for_architecture,
+    is_bootable,
+    look_up_size,
+)
 from sloth.errors import ConfigError
-from sloth.model.cloud import Catalogue, Quota
+from sloth.model.cloud_plugin_types import Catalogue, Quota
 from sloth.model.spec import PoolSpec
 
 _MAX_LISTED_NAMES = 12  # known names that a message lists

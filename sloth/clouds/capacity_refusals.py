@@ -10,9 +10,9 @@ from collections.abc import Collection
 from dataclasses import replace
 from typing import NamedTuple
 
-from sloth.clouds.pool_matching import Placement
+from sloth.clouds.match_pool_to_catalogue import Placement
 from sloth.errors import MachinesError, SlothError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 
 _KEY = "refused"  # in what the record remembers of a provider
 

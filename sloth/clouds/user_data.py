@@ -12,7 +12,7 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
-from sloth.model.cloud import EMPTY, NatRoute, Volume
+from sloth.model.cloud_plugin_types import EMPTY, NatRoute, Volume
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
 

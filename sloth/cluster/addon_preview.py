@@ -12,14 +12,14 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from sloth.addon_manager.hooks import list_hook_events
-from sloth.addon_manager.installation import has_inline_secrets
+from sloth.addon_manager.desired_installation_types import has_inline_secrets
+from sloth.addon_manager.manifest_source_protocols import Fetcher, Object
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.selection import SelectedAddon, chosen
-from sloth.addon_manager.source import Fetcher, Object
+from sloth.addon_manager.run_helm_hooks import list_hook_events
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, chosen
 from sloth.errors import ConfigError, CredentialsError, KubernetesError, MachinesError
 from sloth.model.addon_plan import AddonPlan, ObjectChange
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 
 
 def preview_addons(cluster: Cluster, before: Cluster, fetcher: Fetcher, warn: Callable[[str], None]) -> list[AddonPlan]:

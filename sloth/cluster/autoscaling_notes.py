@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from sloth.clouds.firewall_access import list_node_managed_clouds
+from sloth.clouds.resolve_firewall_sources import list_node_managed_clouds
 from sloth.config.load import load_recorded_spec
-from sloth.model.autoscaling import is_autoscaler_served_on_nodes
-from sloth.model.record import Record
+from sloth.model.autoscaler_server_placement import is_autoscaler_served_on_nodes
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 

@@ -14,13 +14,13 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.cluster.snapshots import CONTENTS, Snapshot, delete_snapshots
+from sloth.cluster.delete_cloud_disk_snapshots import CONTENTS, Snapshot, delete_snapshots
 from sloth.errors import KubernetesError, ManyErrors, SlothError
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import get_csi_driver_and_handle, is_deleted_with_claim
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.model.timeout_factor import stretched
-from sloth.model.volume import get_csi_driver_and_handle, is_deleted_with_claim
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -1,17 +1,17 @@
-"""Estimates a plan's cost from the size and location of each node. For managed clusters, see `sloth.managed.prices`."""
+"""Estimates a plan's cost from the size and location of each node. For managed clusters, see `sloth.managed.pool_cost_report`."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
 from sloth import registry
-from sloth.clouds.placement import catalogue_request
-from sloth.clouds.pool_matching import Placement, PoolRequest
-from sloth.clouds.prices import make_bill_item
+from sloth.clouds.bill_items_and_substitute_size import make_bill_item
+from sloth.clouds.choose_size_location_image import catalogue_request
+from sloth.clouds.match_pool_to_catalogue import Placement, PoolRequest
 from sloth.cluster.change.batches import Batch
-from sloth.contracts.cloud import Cloud
-from sloth.model.cloud import Wanted
-from sloth.model.cluster import Cluster
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.cloud_plugin_types import Wanted
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.cost_estimate import Bill, BillItem, describe_total
 from sloth.model.node import Lease
 from sloth.model.plan import SERVER

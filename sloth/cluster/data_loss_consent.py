@@ -10,23 +10,23 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.cluster.volume_loss import Loss, refuse_data_loss, shorten_outages, with_volume_backups
+from sloth.cluster.predict_volume_loss import Loss, refuse_data_loss, shorten_outages, with_volume_backups
 from sloth.errors import Interrupted, ManyErrors, SlothError
-from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.user import digest_losses, is_unlisted_loss
-from sloth.model.waiver import Waiver
+from sloth.model.overridable_refusal import Waiver
+from sloth.model.shared_cli_flag_names import ALLOW_DATA_LOSS
+from sloth.model.user_interaction import digest_losses, is_unlisted_loss
 from sloth.phases.addons.losses import ListAddonLosses
 from sloth.phases.discovery import connect_phases, find_server_phases
-from sloth.phases.machines.protection import CheckProtections, group_by_cloud
-from sloth.phases.nodes.lost_pods import ListLostPods
+from sloth.phases.machines.check_deletion_protection import CheckProtections, group_by_cloud
+from sloth.phases.nodes.list_drain_losses import ListLostPods
 from sloth.phases.volumes.guard import describe_unknown_volumes
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.outages import announce_outages
+from sloth.runtime.predict_workload_outages import announce_outages
 
 if TYPE_CHECKING:
     from sloth.model.addon_plan import AddonComparisons, AddonLosses
-    from sloth.model.outage import Outages
-    from sloth.runtime.context import RunContext
+    from sloth.model.predicted_outage_types import Outages
+    from sloth.runtime.run_context import RunContext
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import SummaryFile, subcommand
-from sloth.runtime.destructive_commands import refuse_summary_in_dry_run, run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, yes_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import SummaryFile, subcommand
+from sloth.runtime.destructive_command_dry_run import refuse_summary_in_dry_run, run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, yes_flag
 
 Yes = Annotated[bool, yes_flag("Do not ask for the cluster's name.")]
 Forget = Annotated[
@@ -43,7 +43,7 @@ def register(app: typer.Typer) -> None:
         summary: SummaryFile = None,
     ) -> Outcome:
         """Delete the cluster with all machines, networks and volumes, and report what is left. Backups stay usable."""
-        from sloth.cluster.down_action import take_down
+        from sloth.cluster.delete_cluster import take_down
 
         refuse_summary_in_dry_run(summary, dry_run=dry_run)
         lists_all = dry_run or allow_data_loss

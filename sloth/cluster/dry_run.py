@@ -9,27 +9,25 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth import __version__
-from sloth.addon_manager.selection import chosen
-from sloth.addon_manager.stored_secrets import list_stored_secrets
-from sloth.backup.volumes import list_kept_volumes
-from sloth.cluster import managed_up
+from sloth.addon_manager.list_stored_secret_references import list_stored_secrets
+from sloth.addon_manager.select_and_order_addons import chosen
+from sloth.backup.query_node_volumes import list_kept_volumes
+from sloth.cluster import managed_cluster_up_workflow
 from sloth.cluster.addon_preview import preview_addons
 from sloth.cluster.change.batches import Batch
 from sloth.cluster.change.control_plane_move import with_move_notice
-from sloth.cluster.change.dns_node_protection import keep_former_address_node
+from sloth.cluster.change.keep_dns_target_node import keep_former_address_node
 from sloth.cluster.change.planning import plan_change
+from sloth.cluster.change.pre_change_safety_review import list_node_steps, warn_of_single_location
 from sloth.cluster.change.request import Request
-from sloth.cluster.change.review import list_node_steps, warn_of_single_location
 from sloth.cluster.change.run_batches import list_phases, predict_batches
-from sloth.cluster.change.spec_edit import with_spec_edit
-from sloth.cluster.command_requirements import PLAN
+from sloth.cluster.change.update_spec_file import with_spec_edit
 from sloth.cluster.cost_estimate import build_bill
 from sloth.cluster.data_loss_consent import Consent, check_protections
-from sloth.cluster.outages import find_plan_outages
-from sloth.cluster.plan_accounts import list_accounts
-from sloth.cluster.state_schema import describe_new_schema, with_schema_step
-from sloth.cluster.target_filter import refuse_non_target_changes
-from sloth.cluster.volume_loss import (
+from sloth.cluster.limit_up_to_target_nodes import refuse_non_target_changes
+from sloth.cluster.list_plan_cloud_accounts import list_accounts
+from sloth.cluster.predict_plan_outages import find_plan_outages
+from sloth.cluster.predict_volume_loss import (
     Loss,
     find_volume_loss,
     include_leaving_hosts,
@@ -37,33 +35,35 @@ from sloth.cluster.volume_loss import (
     with_volume_backups,
     with_volume_moves,
 )
-from sloth.config.differences import list_edited_settings
+from sloth.cluster.up_and_plan_requirements import PLAN
+from sloth.cluster.upgrade_state_schema import describe_new_schema, with_schema_step
+from sloth.config.diff_against_applied_spec import list_edited_settings
+from sloth.engine.build_and_serialize_plan import add_addon_changes, add_deferred_removals, build_plan, serialize_plan
 from sloth.engine.outdated_plan import describe_changes, list_changed_addons, list_changed_inputs
-from sloth.engine.plan_data import add_addon_changes, add_deferred_removals, build_plan, serialize_plan
 from sloth.errors import ManyErrors, SlothError, StateError
 from sloth.managed.unsupported_commands import NO_TARGET, refuse_managed
-from sloth.manifests.plan_secrets import PlanSecrets
-from sloth.model.cluster import Cluster
+from sloth.manifests.plan_with_unreadable_secrets import PlanSecrets
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.common_command_options import Options
 from sloth.model.node import Machine
-from sloth.model.options import Options
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
 from sloth.model.plan import SERVER, SavedPlan
-from sloth.model.record import SCHEMA, Record
+from sloth.model.saved_cluster_state import SCHEMA, Record
 from sloth.model.text_formatting import pluralize
 from sloth.model.up_plan import RestoredVolume, StoredSecret, UpPlan
 from sloth.phases.find_machines import list_provider_names
 from sloth.phases.mesh.configure import Mesh
 from sloth.phases.nodes.zone_guard import refuse_stranded_disks
 from sloth.runtime.applied_spec import is_new_reference
-from sloth.runtime.artifacts import refuse_unbuildable
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import peek_record
-from sloth.runtime.state_sync.backup_keys import describe_first_storage
-from sloth.runtime.state_sync.spec_edits import digest_overwritten_values, warn_about_outdated_spec
+from sloth.runtime.fetch_node_artifacts import refuse_unbuildable
+from sloth.runtime.load_spec_and_state import peek_record
+from sloth.runtime.run_context import RunContext, run_context
+from sloth.runtime.state_sync.refuse_outdated_spec import digest_overwritten_values, warn_about_outdated_spec
+from sloth.runtime.state_sync.store_keys_beside_backups import describe_first_storage
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
-    from sloth.manifests.external_addon import ExternalAddons
+    from sloth.manifests.addon_source_cache import ExternalAddons
 
 MachineSnapshot = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> the machine's ID and whether it is running
 
@@ -122,7 +122,7 @@ def dry_run_up(
         )
         cluster, after, plan = _dry_run_managed(context) if context.is_managed else _dry_run_batches(context, request)
         if context.is_managed:
-            world = managed_up.collect_plan_facts(after)
+            world = managed_cluster_up_workflow.collect_plan_facts(after)
         else:
             world = {name: _describe_machines(context.adapters.machines(name).survey()) for name in list_provider_names(cluster)}
         fetcher = context.fetcher
@@ -155,7 +155,7 @@ def _list_dependencies(context: RunContext, cluster: Cluster, plan: UpPlan) -> l
     names = {entry.name for entry in cluster.spec.addons if entry.use}
     if not names:
         return []
-    from sloth.runtime.application_dependencies import list_dependency_lines  # loads the Kubernetes client
+    from sloth.runtime.app_node_dependency_report import list_dependency_lines  # loads the Kubernetes client
 
     changing = names if plan.add or plan.remove or plan.machines else {addon.name for addon in plan.addons}
     return list(list_dependency_lines(context, cluster, changing=changing).values())
@@ -177,9 +177,13 @@ def _dry_run_managed(context: RunContext) -> tuple[Cluster, Cluster, UpPlan]:
     losses: list[str] = []
     cluster = context.cluster()
     after, plan = _run_phases(
-        context, managed_up.list_managed_up_phases(context, (), lambda nodes, _: losses.extend(nodes)), cluster
+        context, managed_cluster_up_workflow.list_managed_up_phases(context, (), lambda nodes, _: losses.extend(nodes)), cluster
     )
-    return cluster, after, replace(managed_up.with_managed_details(plan, cluster, after, losses), outage=context.outages)
+    return (
+        cluster,
+        after,
+        replace(managed_cluster_up_workflow.with_managed_details(plan, cluster, after, losses), outage=context.outages),
+    )
 
 
 def _dry_run_batches(context: RunContext, request: Request) -> tuple[Cluster, Cluster, UpPlan]:
@@ -241,7 +245,7 @@ def build_saved_plan(
     """Build the contents of a plan file: the plan and the inputs on which the plan depends."""
     from sloth.artifacts.lock_file import lock_digest
     from sloth.cluster.plan_file import digest_build, mask_secrets, spec_digests
-    from sloth.runtime.lock_file import lock_path
+    from sloth.runtime.find_version_lock_file import lock_path
 
     return SavedPlan(
         cluster=loaded.spec.name,
@@ -263,7 +267,7 @@ def verify_saved_plan(then: SavedPlan, options: Options, loaded: Loaded) -> DryR
     Raises the StateError `plan/moved` with all differences, unless the new plan has nothing left to do.
     """
     from sloth.runtime.kubernetes_version import choose_cluster_version
-    from sloth.runtime.spec import state_of
+    from sloth.runtime.load_spec_and_state import state_of
 
     record = state_of(options, loaded.spec.name).load() or Record(cluster=loaded.spec.name)
     now = build_saved_plan(loaded, revision=record.revision, version=choose_cluster_version(loaded.spec, record, then.kubernetes))

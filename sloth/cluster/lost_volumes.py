@@ -11,24 +11,24 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sloth.backup.lost_volumes import list_lost_volumes
-from sloth.cluster.volume_loss import find_volume_loss
-from sloth.cluster.volume_restore.after_loss import record_directory_owners, restore_lost_claims
+from sloth.backup.track_pending_volume_restores import list_lost_volumes
+from sloth.cluster.predict_volume_loss import find_volume_loss
+from sloth.cluster.volume_restore.restore_lost_node_pvcs import record_directory_owners, restore_lost_claims
 from sloth.errors import SlothError
-from sloth.model.cluster import Cluster
-from sloth.model.event import Event
-from sloth.model.options import Outcome
-from sloth.model.record import Record
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.common_command_options import Outcome
+from sloth.model.local_volume_types import Volume, format_reset_command
+from sloth.model.progress_event_types import Event
 from sloth.model.replicated_volumes import may_have_replicated_volumes
-from sloth.model.volume import Volume, format_reset_command
-from sloth.model.volume_status import Sources, VolumeView, find_pool_mounts, is_on_pool_volume, suggest_recovery_command
+from sloth.model.saved_cluster_state import Record
+from sloth.model.volume_data_location import Sources, VolumeView, find_pool_mounts, is_on_pool_volume, suggest_recovery_command
 from sloth.phases.unfinished_operations import find_unrestored_backups
 from sloth.runtime.skipped_nodes import with_errors
 from sloth.runtime.volume_inventory import FoundVolumeBackups, inspect_volumes, search_volume_backups
 
 if TYPE_CHECKING:
-    from sloth.cluster.volume_restore.request import ClaimResult
-    from sloth.runtime.context import RunContext
+    from sloth.cluster.volume_restore.request_and_result_types import ClaimResult
+    from sloth.runtime.run_context import RunContext
 
 
 def recover_lost_volumes(context: RunContext, before: Record, runs: Sequence[Cluster]) -> LostVolumeReport:
@@ -44,7 +44,7 @@ def recover_lost_volumes(context: RunContext, before: Record, runs: Sequence[Clu
         record_directory_owners(context)
     begun = {volume.copy_of for run in runs for volume in run.rebuilt_volumes}
     if (begun or may_have_replicated_volumes(context.record.addons)) and before.founded and not context.rehearsal:
-        from sloth.cluster.volume_restore.rebuild import rebuild_without_consent  # most clusters have no copies
+        from sloth.cluster.volume_restore.rebuild_lost_replicas import rebuild_without_consent  # most clusters have no copies
 
         after = replace(after, errors=[*after.errors, *rebuild_without_consent(context, begun)])
     return after

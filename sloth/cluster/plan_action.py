@@ -7,22 +7,22 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
-from sloth.cluster.command_requirements import PLAN
+from sloth.cluster.append_markdown_summary import Page, write_summary
+from sloth.cluster.check_imported_state import unchecked_import_warnings
 from sloth.cluster.dry_run import DryRunResult, dry_run_up
-from sloth.cluster.imported_state import unchecked_import_warnings
-from sloth.cluster.markdown_summary import escape_markdown, plan_lines, warning_lines
 from sloth.cluster.plan_file import check_output_path, save
-from sloth.cluster.spec_file import read_draft_spec
-from sloth.cluster.summary_file import Page, write_summary
-from sloth.engine.plan_data import serialize_plan
+from sloth.cluster.render_ci_job_summary import escape_markdown, plan_lines, warning_lines
+from sloth.cluster.up_and_plan_requirements import PLAN
+from sloth.cluster.write_spec_and_read_drafts import read_draft_spec
+from sloth.engine.build_and_serialize_plan import serialize_plan
 from sloth.errors import ManyErrors, SlothError, flat, is_lack_of_access
 from sloth.k3s_family.distribution import K3sFamily
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.up_plan import PlanFile, UpPlan
-from sloth.runtime.addon_notices import check_addons
-from sloth.runtime.addon_paths import require_addon_paths
+from sloth.runtime.check_addon_files import require_addon_paths
+from sloth.runtime.collect_addon_warnings import check_addons
+from sloth.runtime.load_spec_and_state import load
 from sloth.runtime.skipped_nodes import build_unreachable_failure, with_unreachable_nodes
-from sloth.runtime.spec import load
 
 EXIT_CODE_CHANGES = 3  # exit code of --exit-code when there is something to do
 
@@ -86,7 +86,7 @@ def _describe_kept_secrets(found: DryRunResult) -> list[str]:
 
 
 def _with_display_details(data: UpPlan, found: DryRunResult) -> UpPlan:
-    from sloth.cluster.plan_details import collect_plan_details
+    from sloth.cluster.collect_plan_display_details import collect_plan_details
 
     return replace(data, background=collect_plan_details(found))
 

@@ -7,9 +7,9 @@ from typing import Annotated, Any
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import SpecFile, SummaryFile, subcommand, take_spec_argument
-from sloth.runtime.flags import Targets, output_format_flag, output_path_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import SpecFile, SummaryFile, subcommand, take_spec_argument
+from sloth.runtime.shared_cli_flags import Targets, output_format_flag, output_path_flag
 
 PlanOutput = Annotated[
     str, output_format_flag("Output format on stdout; or a file for the plan, as with --out.", metavar="text|json|FILE")

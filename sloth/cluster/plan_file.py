@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Any
 
 from sloth import __version__
-from sloth.config.file_kind import advise_other_path
+from sloth.config.detect_spec_or_plan_file import advise_other_path
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.files.atomic_write import create_file, replace_file
-from sloth.model.options import YAML_SUFFIXES
+from sloth.model.common_command_options import YAML_SUFFIXES
 from sloth.model.plan import SavedPlan
 from sloth.model.secret import mask
 from sloth.model.text_formatting import make_printable

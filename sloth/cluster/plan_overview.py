@@ -6,15 +6,15 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from sloth.config.differences import format_edited_paths
+from sloth.config.diff_against_applied_spec import format_edited_paths
 from sloth.model.addon_plan import AddonPlan, ObjectChange
 from sloth.model.cost_estimate import describe_total
-from sloth.model.kept_address import KEPT_ADDRESS
-from sloth.model.managed import POOL
+from sloth.model.local_volume_types import REBUILT
+from sloth.model.managed_cluster_types import POOL
+from sloth.model.persistent_public_ip_tags import KEPT_ADDRESS
 from sloth.model.plan import SERVER, MachineChange
 from sloth.model.text_formatting import format_name_ranges, format_short_list, pluralize
 from sloth.model.up_plan import MESH_TEST, PlannedStep, UpPlan
-from sloth.model.volume import REBUILT
 
 BOOKKEEPING = re.compile(r"(begin|stamp) \S+|settled")  # steps that only write completion markers
 DESTRUCTIVE_ACTIONS = ("delete", "replace")

@@ -11,6 +11,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
+from sloth.add_options_to_hints import add_program_path, add_selection_options
 from sloth.addon_manager.definition import UNVERSIONED
 from sloth.cluster import plan_overview
 from sloth.cluster.plan_overview import (
@@ -22,15 +23,14 @@ from sloth.cluster.plan_overview import (
     is_addon_step,
     list_standalone_steps,
 )
-from sloth.hints import add_program_path, add_selection_options
 from sloth.model.addon_plan import AddonPlan, ObjectChange, describe_test_status
-from sloth.model.kept_address import KEPT_ADDRESS
-from sloth.model.options import Options
-from sloth.model.outage import Outages
+from sloth.model.common_command_options import Options
+from sloth.model.local_volume_types import REBUILT, Volume
+from sloth.model.persistent_public_ip_tags import KEPT_ADDRESS
 from sloth.model.plan import SERVER, MachineChange
+from sloth.model.predicted_outage_types import Outages
 from sloth.model.text_formatting import format_short_list, pluralize
 from sloth.model.up_plan import Counts, ManagedPlan, NodeChange, PlannedStep, RestoredVolume, UpPlan
-from sloth.model.volume import REBUILT, Volume
 from sloth.phases.volumes.guard import describe_data_recovery
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.word_wrap import print_sentences

@@ -6,12 +6,12 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from sloth.errors import ConfigError, UsageError
-from sloth.mesh.invitations.login import list_hosts
-from sloth.model.cluster import Cluster
+from sloth.mesh.invitations.invited_host_ssh_access import list_hosts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.record import Record
-from sloth.model.step import Ask, Result, run_step
+from sloth.model.node_step_types import Ask, Result, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.model.saved_cluster_state import Record
 
 
 def require_replaceable(record: Record, names: Collection[str]) -> None:

@@ -6,21 +6,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from sloth.errors import ManyErrors, SlothError, flat, is_silence
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Phase, PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import Phase, PhaseRun
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.addons.apply import Addons
 from sloth.phases.backup.schedule import BackupSchedule
 from sloth.phases.cluster_links import SetUpLinksAndClients
-from sloth.phases.hosts.loaded_images import LoadedImages
+from sloth.phases.hosts.copy_images_to_new_nodes import LoadedImages
 from sloth.phases.hosts.unpin_images import UnpinImages
-from sloth.phases.kubernetes.node_services import WorkerSettings
-from sloth.phases.kubernetes.workers import Workers
+from sloth.phases.kubernetes.join_workers import Workers
+from sloth.phases.kubernetes.update_kube_proxy_and_workers import WorkerSettings
 from sloth.phases.maintenance.install import InstallMaintenance
 from sloth.phases.mesh.configure import Mesh
-from sloth.phases.prepare import Prepare
-from sloth.runtime.context import RunContext
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
+from sloth.runtime.run_context import RunContext
 
 # These phases work on all nodes at once. The other phases change one node at a time, so that a harmful change stops at the first
 # node.

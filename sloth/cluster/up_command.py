@@ -12,10 +12,10 @@ from typing import Annotated, Any
 import typer
 
 from sloth.errors import StateError, UsageError
-from sloth.model.options import YAML_SUFFIXES, Options, Outcome
-from sloth.runtime.command import SummaryFile, subcommand, take_spec_argument
-from sloth.runtime.destructive_commands import refuse_summary_in_dry_run, run_destructive
-from sloth.runtime.flags import AllowDataLoss, RestoredSecrets, Targets, dry_run_flag, yes_flag
+from sloth.model.common_command_options import YAML_SUFFIXES, Options, Outcome
+from sloth.runtime.cli_command import SummaryFile, subcommand, take_spec_argument
+from sloth.runtime.destructive_command_dry_run import refuse_summary_in_dry_run, run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, RestoredSecrets, Targets, dry_run_flag, yes_flag
 
 PlanFile = Annotated[
     Path | None,
@@ -59,7 +59,7 @@ def register(app: typer.Typer) -> None:
         summary: SummaryFile = None,
     ) -> Outcome:
         """Create or update the cluster as the spec says. You can run it again at any time."""
-        from sloth.cluster.up_action import bring_up
+        from sloth.cluster.create_or_update_cluster import bring_up
 
         options = dataclasses.replace(options, restored_secrets=frozenset(restore_secret or ()))
         if dry_run and plan is None and not replace and not remove_first:
@@ -87,7 +87,7 @@ def register(app: typer.Typer) -> None:
             summary=summary,
         )
         if trust_import:
-            from sloth.cluster.imported_state import accept_import
+            from sloth.cluster.check_imported_state import accept_import
 
             accept_import(options, replace or ())
         try:
@@ -105,8 +105,8 @@ def _adapt_file_argument(values: dict[str, Any]) -> None:
     """
     if (path := values["plan"]) is None:
         return
-    from sloth.config.file_kind import find_file_kind
-    from sloth.runtime.spec_search import find_nearest_spec
+    from sloth.config.detect_spec_or_plan_file import find_file_kind
+    from sloth.runtime.find_spec_files import find_nearest_spec
 
     kind = find_file_kind(path)
     may_be_lost_plan = not os.path.isfile(path) and (values["files"] or values["cluster"] or find_nearest_spec())

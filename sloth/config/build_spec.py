@@ -9,17 +9,17 @@ from functools import partial
 from typing import Any
 
 from sloth.addon_manager.definition import with_template_defaults
-from sloth.config.backup_schedule import choose_schedule
-from sloth.config.host_setup import build_host_setup
+from sloth.config.default_backup_schedule import choose_schedule
+from sloth.config.parse_host_settings import build_host_setup
+from sloth.config.read_urls_and_ca_certificates import read_certificates, read_proxy_url, read_webhook_url
 from sloth.config.schema_assembly import Schema, provider_pool_fields, read_kubernetes_fields
 from sloth.config.schema_formats import extract_host_key
-from sloth.config.urls_and_certificates import read_certificates, read_proxy_url, read_webhook_url
-from sloth.contracts.secret_ref import resolve
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.model.addon_settings import IgnoreRule, SourceLogin
 from sloth.model.backup_settings import NEVER
 from sloth.model.durations import parse_duration
-from sloth.model.kube_proxy import KubeProxySpec
-from sloth.model.maintenance import MaintenanceSpec, NotifySpec
+from sloth.model.kube_proxy_settings import KubeProxySpec
+from sloth.model.maintenance_settings import MaintenanceSpec, NotifySpec
 from sloth.model.secret import Reference
 from sloth.model.spec import (
     TAILSCALE_MTU,

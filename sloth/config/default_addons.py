@@ -6,10 +6,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from sloth.addon_manager.definition import load_addon, load_addon_for_spec
-from sloth.addon_manager.selection import list_default_addons
-from sloth.addon_manager.snapshots import SNAPSHOTS, supports_snapshots
-from sloth.model.autoscaling import AUTOSCALER, is_autoscaler_served_on_nodes
-from sloth.model.record import Record
+from sloth.addon_manager.select_and_order_addons import list_default_addons
+from sloth.addon_manager.volume_snapshot_settings import SNAPSHOTS, supports_snapshots
+from sloth.model.autoscaler_server_placement import AUTOSCALER, is_autoscaler_served_on_nodes
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 
@@ -21,7 +21,7 @@ def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str,
     contains the versions from sloth.lock, for addons that are not installed yet.
     """
     if any(addon_spec.use for addon_spec in spec.addons):
-        from sloth.applications.implied_settings import with_deployed_images, with_site_addons  # slow to import
+        from sloth.applications.add_required_addons_and_images import with_deployed_images, with_site_addons  # slow to import
 
         spec = with_deployed_images(with_site_addons(spec), record)
     named = {addon_spec.name for addon_spec in spec.addons}

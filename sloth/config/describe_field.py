@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.config.problem import find_similar_word, suggest_choice
-from sloth.config.reference_page import describe_field_type
+from sloth.config.format_validation_errors import find_similar_word, suggest_choice
+from sloth.config.generate_spec_reference import describe_field_type
 from sloth.config.schema_assembly import Schema, assemble_schema, resolve_ref
 from sloth.errors import UsageError
 

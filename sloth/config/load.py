@@ -15,18 +15,18 @@ from functools import lru_cache
 from pathlib import Path as FilePath
 from typing import TYPE_CHECKING, Any, BinaryIO
 
-from sloth.config.file_kind import CORRECT_PATH, advise_other_path, refuse_non_spec_file
-from sloth.config.problem import combine_problems, suggest_choice
+from sloth.add_options_to_hints import suggest_init_command
+from sloth.config.detect_spec_or_plan_file import CORRECT_PATH, advise_other_path, refuse_non_spec_file
+from sloth.config.format_validation_errors import combine_problems, suggest_choice
 from sloth.config.renamed_fields import apply_renames
-from sloth.config.yaml_tree import Mark, Path, Tree, build_tree
+from sloth.config.yaml_tree_with_positions import Mark, Path, Tree, build_tree
 from sloth.errors import ConfigError
-from sloth.hints import suggest_init_command
-from sloth.model.options import OVERLAY_FOLDER, Environment
+from sloth.model.common_command_options import OVERLAY_FOLDER, Environment
 from sloth.model.spec import ClusterSpec
 
 if TYPE_CHECKING:
-    from sloth.config.check import Checked
-    from sloth.config.tolerated_findings import Kept
+    from sloth.config.downgrade_errors_to_warnings import Kept
+    from sloth.config.validate_spec import Checked
 
 STDIN = "-"
 _RECORD = "the cluster's state"
@@ -98,9 +98,9 @@ def load(
     the files. If the files are a copy, `home` is the spec's original directory, which contains the directories that nodes mount.
     `kept` describes the settings that the cluster already has.
     """
-    from sloth.config.environments import merge_overlays, separate_secrets
-    from sloth.config.host_paths import make_host_paths_absolute
-    from sloth.config.merge import describe_replaced_addons
+    from sloth.config.apply_environment_overlays import merge_overlays, separate_secrets
+    from sloth.config.make_mount_paths_absolute import make_host_paths_absolute
+    from sloth.config.merge_yaml_trees import describe_replaced_addons
     from sloth.config.yaml_reader import parse_spec_file
 
     names = list_spec_files(paths, env)
@@ -142,7 +142,7 @@ def _locate_secret_files(loaded: Loaded, merged: Tree, folder: FilePath, reload:
 
     Only `spec` changes: `raw` is recorded and compared, so `raw` must not depend on the working directory.
     """
-    from sloth.config.secret_files import resolve_secret_files
+    from sloth.config.resolve_secret_file_paths import resolve_secret_files
 
     if folder.samefile(os.curdir):
         return loaded
@@ -170,7 +170,7 @@ def load_recorded_spec(document: Mapping[str, Any], folder: FilePath | None = No
 
 
 def _load_recorded_tree(tree: Tree, name: str) -> Loaded:
-    from sloth.config.check import build_unchecked_spec
+    from sloth.config.validate_spec import build_unchecked_spec
 
     try:
         return _check_and_load(tree, [name])
@@ -181,7 +181,7 @@ def _load_recorded_tree(tree: Tree, name: str) -> Loaded:
 
 
 def _check_and_load(merged: Tree, names: Sequence[str], kept: Kept | None = None) -> Loaded:
-    from sloth.config.check import check_spec
+    from sloth.config.validate_spec import check_spec
 
     return _build_loaded(check_spec(merged, names, kept), merged, names)
 

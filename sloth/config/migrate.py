@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.config.edit import Edit, edit_file
+from sloth.config.edit_spec_file import Edit, edit_file
 from sloth.config.load import load, read_spec_file
 from sloth.config.renamed_fields import apply_renames
 from sloth.config.schema_assembly import load_core_schema

@@ -6,7 +6,7 @@ import shlex
 from dataclasses import dataclass, replace
 
 from sloth import __version__
-from sloth.config.yaml_tree import Mark, Tree
+from sloth.config.yaml_tree_with_positions import Mark, Tree
 from sloth.errors import ConfigError
 from sloth.model.deprecation import format_deprecation_notice, get_removal_version, parse_major_minor
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from sloth import registry
 from sloth.addon_manager.definition import APP, POSTGRES, TEMPLATES, load_addon, read_template
-from sloth.versions.data import version_data
+from sloth.versions.load_release_data import version_data
 
 Schema = dict[str, Any]
 DEFAULT_PROVIDER = "local"

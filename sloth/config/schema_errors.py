@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-from sloth.config.problem import Finding, find_similar_word, format_choices, format_value, suggest_choice
-from sloth.config.yaml_tree import Path, PositionIndex, format_path
-from sloth.contracts.secret_ref import FORMS
+from sloth.config.format_validation_errors import Finding, find_similar_word, format_choices, format_value, suggest_choice
+from sloth.config.yaml_tree_with_positions import Path, PositionIndex, format_path
+from sloth.contracts.resolve_secret_references import FORMS
 from sloth.errors import ConfigError
-from sloth.files.yaml_writer import format_yaml_line
+from sloth.files.go_safe_yaml_writer import format_yaml_line
 from sloth.model.redaction import is_secret_field
 from sloth.model.secret import learn
 

@@ -11,10 +11,10 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from sloth.config.problem import find_similar_word, format_value
+from sloth.config.format_validation_errors import find_similar_word, format_value
 from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import ConfigError, UsageError
-from sloth.files.yaml_writer import format_yaml_line
+from sloth.files.go_safe_yaml_writer import format_yaml_line
 from sloth.mesh.addressing import free_ranges
 from sloth.model.bundled_components import INGRESS_PORTS
 from sloth.model.spec import NetworkSpec

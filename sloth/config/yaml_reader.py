@@ -14,10 +14,10 @@ from typing import Any
 
 import yaml
 
-from sloth.config.yaml_tree import Mark, Tree
+from sloth.config.yaml_tree_with_positions import Mark, Tree
 from sloth.errors import ConfigError
 from sloth.files.encoding import decode_file
-from sloth.files.yaml_mistakes import explain_pasted_text
+from sloth.files.explain_yaml_paste_mistakes import explain_pasted_text
 
 MAX_BYTES = 1 << 20  # a spec of 5000 existing hosts is about 400 kB
 MAX_NODES = 100_000  # values and keys, aliases counted as often as they are used

@@ -11,12 +11,12 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, Literal
 
 from sloth.errors import SlothError
-from sloth.model.artifact import Need
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_binary_and_image_types import Need
+from sloth.model.node_step_types import Script, Step
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, Role
-from sloth.model.step import Script, Step
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,15 +6,15 @@ from collections.abc import Mapping, Sequence
 from typing import Protocol, runtime_checkable
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.etcd.access import EtcdAccess
-from sloth.model.cis import CisLayout
-from sloth.model.cluster import Cluster
-from sloth.model.encryption import Encryption
-from sloth.model.facts import Facts
-from sloth.model.join_tokens import JoinTokens
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.model.cis_scan_distribution_layout import CisLayout
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.join_token_rotation import JoinTokens
 from sloth.model.node import Node
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Script, Step
 from sloth.model.secret import Secret
-from sloth.model.step import Script, Step
+from sloth.model.secrets_at_rest_key_rotation import Encryption
 
 
 @runtime_checkable
@@ -169,7 +169,7 @@ class Reconfigures(Protocol):
 
 @runtime_checkable
 class Hardens(Protocol):
-    """A distribution that supports security hardening (see `sloth.model.hardening`).
+    """A distribution that supports security hardening (see `sloth.model.hardening_levels`).
 
     Its `prepare` and `apply_settings` methods must apply the hardening level that the state stores in `record.hardening`.
     """
@@ -180,7 +180,7 @@ class Hardens(Protocol):
 
 @runtime_checkable
 class EncryptsSecrets(Protocol):
-    """A distribution that encrypts Kubernetes Secrets at rest according to `record.encryption` (see `sloth.model.encryption`)."""
+    """A distribution that encrypts Kubernetes Secrets at rest according to `record.encryption` (see `sloth.model.secrets_at_rest_key_rotation`)."""
 
     def encryption_applied(self, facts: Facts, cluster: Cluster) -> bool:
         """Return whether a node's API server uses the encryption configuration from the state, judging by the node's `facts`."""

@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Protocol, runtime_checkable
 
 from sloth.errors import SlothError
+from sloth.model.api_dns_record_types import NamePlan
 from sloth.model.architecture import AMD64
-from sloth.model.artifact import Delivery
-from sloth.model.dns_records import NamePlan
-from sloth.model.event import Event
 from sloth.model.node import Machine
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.plan import MachineChange, MachineRequest
+from sloth.model.progress_event_types import Event
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 Emit = Callable[[Event], None]
@@ -164,7 +164,7 @@ class Prepares(Protocol):
 
 
 class Provider(ABC):
-    """The base class for provider plugins, which either implement `MakesMachines` or subclass `sloth.contracts.cloud.Cloud`.
+    """The base class for provider plugins, which either implement `MakesMachines` or subclass `sloth.contracts.cloud_plugin_base.Cloud`.
 
     A provider is constructed without arguments, keeps no state, and imports heavy libraries only inside its methods.
     """
@@ -199,7 +199,7 @@ class Provider(ABC):
 class MakesMachines(Protocol):
     """A provider that creates its own machines.
 
-    Pulumi creates the machines of all other providers (see `sloth.contracts.cloud`).
+    Pulumi creates the machines of all other providers (see `sloth.contracts.cloud_plugin_base`).
     """
 
     def machines(self, spec: ClusterSpec, emit: Emit, delivery: Delivery) -> Machines:

@@ -7,7 +7,7 @@ from contextvars import ContextVar
 from typing import Protocol
 
 from sloth.model.node import Login
-from sloth.model.step import Result, Step
+from sloth.model.node_step_types import Result, Step
 
 # `Session.run` calls this observer during uploads with the bytes sent so far and the total bytes in the batch. The first call
 # reports 0 bytes sent.

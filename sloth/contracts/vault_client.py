@@ -16,8 +16,8 @@ from typing import Any
 from urllib.parse import quote
 
 from sloth.model.secret import Secret
-from sloth.model.user import PROCESS
-from sloth.net.requests import Rules, is_url_allowed, read_url
+from sloth.model.user_interaction import PROCESS
+from sloth.net.http_client import Rules, is_url_allowed, read_url
 from sloth.net.tls_trust import create_tls_context
 
 TIMEOUT = 30.0  # seconds per request

@@ -3,7 +3,7 @@
 import json
 import sys
 
-from sloth.demo.server import DemoKube
+from sloth.demo.fake_api_server import DemoKube
 
 with DemoKube() as kube:
     sys.stdout.write(json.dumps({"server": kube.url, "token": next(iter(kube.tokens))}) + "\n")

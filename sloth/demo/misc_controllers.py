@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import math
 
-from sloth.demo.cluster import Cluster, Object, digest, make_object_reference
-from sloth.demo.pods import is_ready
+from sloth.demo.kubernetes_object_store import Cluster, Object, digest, make_object_reference
+from sloth.demo.pod_helpers_and_scheduler import is_ready
 from sloth.demo.shop_manifests import build_workload
 from sloth.kube.workloads.object_relations import selects
 

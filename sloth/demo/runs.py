@@ -19,11 +19,11 @@ from typing import Any
 
 from sloth.demo.shop_manifests import MACHINES, NEXT_VERSION
 from sloth.errors import Interrupted, SlothError, StateError, UsageError
-from sloth.files.paths import data_dir
+from sloth.files.data_and_cache_directories import data_dir
 from sloth.kube import Client, Connection
 from sloth.kube.wire import Object, Request
-from sloth.model.event import Event, Kind
-from sloth.model.user import CONFIRMED
+from sloth.model.progress_event_types import Event, Kind
+from sloth.model.user_interaction import CONFIRMED
 from sloth.phases import drain
 
 _STEP_SECONDS = 0.8

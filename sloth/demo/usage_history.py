@@ -10,10 +10,10 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
-from sloth.analytics.usage_history import DAY, HOUR
-from sloth.applications.ingress import build_traefik_name
+from sloth.analytics.parse_usage_history import DAY, HOUR
 from sloth.applications.render import PART_OF
-from sloth.demo.metrics import estimate_usage
+from sloth.applications.render_site_ingress import build_traefik_name
+from sloth.demo.fake_metrics_server import estimate_usage
 from sloth.demo.shop_manifests import MACHINES, Machine
 from sloth.kube.workloads.quantity import parse_quantity
 

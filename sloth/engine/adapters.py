@@ -6,15 +6,15 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from sloth.contracts.api import ApiTransport
-from sloth.contracts.managed import Service
+from sloth.contracts.kubernetes_api_protocol import ApiTransport
+from sloth.contracts.managed_service_plugin_base import Service
 from sloth.contracts.provider import DnsProvider, Machines
-from sloth.contracts.state import ChangeGuard, LockLender, State
+from sloth.contracts.state_backend_protocols import ChangeGuard, LockLender, State
 from sloth.contracts.transport import Transport
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.operation_log import NullOperationLog, Recorder
-from sloth.engine.stop import Stop
-from sloth.model.artifact import Delivery
-from sloth.model.event import Event
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.progress_event_types import Event
 
 
 @dataclass(frozen=True, kw_only=True)

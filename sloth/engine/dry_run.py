@@ -13,22 +13,22 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Protocol, runtime_checkable
 
-from sloth.contracts.managed import Service
-from sloth.contracts.ownership import HasDisks, HasProtections
+from sloth.contracts.deletion_safety_protocols import HasDisks, HasProtections
+from sloth.contracts.managed_service_plugin_base import Service
+from sloth.contracts.measure_disk_sizes_protocol import Measures
 from sloth.contracts.provider import Balanced, Balancer, ChecksSurvey, DnsProvider, Exposes, Machines, Prepares, Previews
-from sloth.contracts.sizes import Measures
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.adapters import Adapters
 from sloth.engine.dry_run_state import DryRunState
 from sloth.engine.operation_log import NullOperationLog
 from sloth.engine.shell import build_put_check, build_upload_check, has_failed
-from sloth.model.cloud import Catalogue, Found, PriceList, Wanted
-from sloth.model.dns_records import NamePlan
-from sloth.model.event import Event
-from sloth.model.managed import ManagedPlan, Seen
+from sloth.model.api_dns_record_types import NamePlan
+from sloth.model.cloud_plugin_types import Catalogue, Found, PriceList, Wanted
+from sloth.model.managed_cluster_types import ManagedPlan, Seen
 from sloth.model.node import Login, Machine
+from sloth.model.node_step_types import Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.model.plan import SERVER, Action, MachineChange, MachineRequest
-from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
+from sloth.model.progress_event_types import Event
 
 _PROGRAMS = "/usr/local/bin/"
 _WOULD_CHANGE = Result(changed=True, predicted=True)

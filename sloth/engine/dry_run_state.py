@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.contracts.state import State
-from sloth.model.record import Record
+from sloth.contracts.state_backend_protocols import State
+from sloth.model.saved_cluster_state import Record
 
 
 class DryRunState:

@@ -9,10 +9,10 @@ from dataclasses import replace
 from queue import SimpleQueue
 from typing import Self
 
-from sloth.model.event import Activity, BatchListener, Event, EventListener
+from sloth.model.progress_event_types import Activity, BatchListener, Event, EventListener
 from sloth.model.redaction import redact
 from sloth.model.secret import mask
-from sloth.model.user import PROCESS
+from sloth.model.user_interaction import PROCESS
 
 _log = logging.getLogger(__name__)
 _BATCH = 4096  # the maximum number of events per batch

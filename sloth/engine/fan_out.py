@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from contextvars import copy_context
 from typing import Generic, TypeVar
 
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import Interrupted, StepError, raise_all
 from sloth.model.timeout_factor import stretched
 

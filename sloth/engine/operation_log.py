@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from sloth.errors import StateError
-from sloth.files.folders import private
-from sloth.model.commands import get_command_for_verb
+from sloth.files.directory_helpers import private
+from sloth.model.cli_command_catalogue import get_command_for_verb
 from sloth.model.redaction import redact
 
 _ROTATION_BYTES = 4 << 20  # the size in bytes at which the log is rotated; one old file is kept

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.model.outage import Downtime, parse_outages
 from sloth.model.plan import SavedPlan, format_change_title
+from sloth.model.predicted_outage_types import Downtime, parse_outages
 
 _MAX_LISTED_NODES = 3  # the maximum number of nodes listed in a line
 Addon = Mapping[str, Any]  # `AddonPlan.as_dict`

@@ -12,23 +12,23 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
-from sloth.contracts.artifact_delivery import delivery_error
+from sloth.add_options_to_hints import wrap_in_ssh
+from sloth.contracts.artifact_install_steps import delivery_error
 from sloth.contracts.transport import Session, Transport
-from sloth.engine.long_steps import report_long_steps
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.operation_log import Recorder
+from sloth.engine.report_slow_steps import report_long_steps
 from sloth.engine.shell import get_step_timeout, has_failed
-from sloth.engine.step_spans import add_step_spans
-from sloth.engine.stop import Stop
+from sloth.engine.step_tracing_spans import add_step_spans
 from sloth.engine.upload_progress import report_uploads
 from sloth.errors import ConnectError, InternalError, ManyErrors, SlothError, StepError, TooSlow
-from sloth.hints import wrap_in_ssh
-from sloth.model.event import Activity, Event
 from sloth.model.node import Login
-from sloth.model.program_output import quote_output
+from sloth.model.node_step_types import Ask, Do, Put, Result, Script, Step, Upload, Wait
+from sloth.model.progress_event_types import Activity, Event
 from sloth.model.redaction import redact
 from sloth.model.secret import learn
-from sloth.model.step import Ask, Do, Put, Result, Script, Step, Upload, Wait
 from sloth.model.timeout_factor import with_larger_factor
+from sloth.model.withhold_program_output import quote_output
 
 T = TypeVar("T")
 _MAX_OUTPUT_LINES = 20  # how many lines of a failed step's output are included in the error

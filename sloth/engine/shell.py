@@ -23,10 +23,10 @@ from itertools import groupby
 from pathlib import PurePosixPath
 from shlex import quote
 
+from sloth.model.node_step_types import FLUSH, Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import FLUSH, Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.model.timeout_factor import EXTENSION, get_timeout_factor, stretched
-from sloth.node_setup.admin_access import WHY
+from sloth.node_setup.admin_kubectl_commands import WHY
 from sloth.node_setup.proxy_and_certificates import APT_PROXY
 
 # How many bytes are kept from the end of each output stream of a step. The labels of 1,000 nodes can take several MiB.

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from sloth.contracts.transport import upload_observer
-from sloth.model.event import UPLOAD, Event
+from sloth.model.progress_event_types import UPLOAD, Event
 from sloth.model.text_formatting import describe_transfer, format_size
 
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 1.0, 5.0  # seconds between two events

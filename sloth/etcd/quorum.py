@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.errors import KubernetesError
-from sloth.etcd.members import Member
+from sloth.etcd.parse_member_list import Member
 from sloth.model.text_formatting import pluralize
 
 

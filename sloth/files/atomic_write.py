@@ -14,8 +14,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from sloth.errors import StateError
-from sloth.files.folders import private
-from sloth.files.paths import find_existing_ancestor
+from sloth.files.data_and_cache_directories import find_existing_ancestor
+from sloth.files.directory_helpers import private
 
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _MOUNTED = (errno.EBUSY, errno.EXDEV)  # a file that is a mount point, as in containers, can be written but not replaced

@@ -11,7 +11,7 @@ from dotenv.parser import Binding, parse_stream
 from dotenv.variables import Variable, parse_variables
 
 from sloth.errors import ConfigError
-from sloth.files.interpolation import (
+from sloth.files.expand_dollar_variables import (
     MAX_VARIABLES_BYTES,
     TextError,
     UnsetError,

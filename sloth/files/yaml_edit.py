@@ -14,7 +14,7 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from sloth.files.yaml_writer import format_yaml_line, yaml_text
+from sloth.files.go_safe_yaml_writer import format_yaml_line, yaml_text
 
 KeyPath = tuple[str | int, ...]
 _STR = "tag:yaml.org,2002:str"

@@ -13,9 +13,9 @@ from weakref import WeakValueDictionary
 
 import msgspec
 
-from sloth.files.paths import cache_dir
-from sloth.fleet.actor import Actor
-from sloth.fleet.identity_proof import IdentityProof, needs_identity_proof
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.fleet.acting_user import Actor
+from sloth.fleet.verify_member_identity import IdentityProof, needs_identity_proof
 from sloth.kube import AsyncClient, Connection
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.pool import FAILURES, FailureCounter

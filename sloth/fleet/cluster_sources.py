@@ -14,9 +14,9 @@ from sloth.errors import SlothError
 from sloth.kube import kubeconfig
 from sloth.kube.connection import Connection
 from sloth.kube.in_cluster import in_cluster
-from sloth.model.options import Options
-from sloth.runtime.api_access import connection as connect_to_record
-from sloth.runtime.clusters import Fleet
+from sloth.model.common_command_options import Options
+from sloth.runtime.connect_kubernetes_client import connection as connect_to_record
+from sloth.runtime.list_and_connect_clusters import Fleet
 
 Source = Literal["registered", "record", "stored", "in-cluster", "context"]
 SOURCES: tuple[Source, ...] = ("record", "stored", "in-cluster", "context")

@@ -12,16 +12,16 @@ from typing import Self
 
 from sloth import registry
 from sloth.errors import ConnectError, SlothError, UsageError
-from sloth.files.paths import data_dir
-from sloth.fleet.actor import OWNER, Actor
-from sloth.fleet.agent import Agent, ClusterAccess, KubernetesAgent
+from sloth.files.data_and_cache_directories import data_dir
+from sloth.fleet.acting_user import OWNER, Actor
 from sloth.fleet.client_cache import ClientCache
+from sloth.fleet.cluster_repair_agent import Agent, ClusterAccess, KubernetesAgent
 from sloth.fleet.cluster_sources import SOURCES, ClusterInfo, ClusterListing, Source, list_clusters, load_connection
 from sloth.fleet.external_cluster_hints import choose_hint
-from sloth.fleet.health import Health, read_health
+from sloth.fleet.quick_health_check import Health, read_health
 from sloth.kube import AsyncClient, Connection
-from sloth.model.options import Options
-from sloth.runtime.clusters import Fleet
+from sloth.model.common_command_options import Options
+from sloth.runtime.list_and_connect_clusters import Fleet
 
 
 class ClusterManager:

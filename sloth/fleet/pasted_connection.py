@@ -7,7 +7,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from sloth.errors import UsageError
-from sloth.files import go_yaml
+from sloth.files import parse_yaml_like_go
 from sloth.kube import kubeconfig, pem
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
@@ -39,8 +39,10 @@ def parse_pasted_kubeconfig(text: str, context: str = "") -> Connection:
     """
     data = text.encode("utf-8", "replace")
     try:
-        next(go_yaml.compose_documents(go_yaml.decode_yaml_bytes(data)), None)  # for advice that fits pasted text
-    except go_yaml.UnreadableYaml as error:
+        next(
+            parse_yaml_like_go.compose_documents(parse_yaml_like_go.decode_yaml_bytes(data)), None
+        )  # for advice that fits pasted text
+    except parse_yaml_like_go.UnreadableYaml as error:
         raise _build_connection_error(f"line {error.line} of the kubeconfig is not valid YAML: {error.why}", _FLATTEN) from None
     config = kubeconfig.merge([(kubeconfig.read(data, "that was pasted"), Path())])
     context = context or config.current or (next(iter(config.contexts)) if len(config.contexts) == 1 else "")

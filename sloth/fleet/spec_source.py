@@ -11,15 +11,15 @@ from pathlib import Path
 from typing import Any, Literal
 
 from sloth.cluster.plan_file import spec_digests
-from sloth.cluster.spec_file import write_spec_files
-from sloth.config.edit import Edit
+from sloth.cluster.write_spec_and_read_drafts import write_spec_files
+from sloth.config.edit_spec_file import Edit
 from sloth.config.load import Loaded, load_recorded_spec
 from sloth.errors import ConfigError, SlothError, UsageError
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.runtime.spec import data_root, load_files, state_of
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.find_spec_files import find_nearest_spec
+from sloth.runtime.load_spec_and_state import data_root, load_files, state_of
 from sloth.runtime.spec_location import SpecLocation, find_spec_location
-from sloth.runtime.spec_search import find_nearest_spec
 
 # `needed`: from the file. `applied`: also, and the file must have no edits, because the verb would apply them unseen.
 Need = Literal["optional", "needed", "applied"]

@@ -16,9 +16,9 @@ from typing import NamedTuple
 
 from sloth.errors import ConfigError, ConnectError, CredentialsError, SlothError, StateError
 from sloth.files.atomic_write import hold_flock
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
+from sloth.git.parse_remote_url import Remote
 from sloth.git.process import build_git_error, read_stderr_tail, run_git, run_git_unchecked
-from sloth.git.remote import Remote
 
 FILE, LINK, SUBMODULE = "100644", "120000", "160000"
 MOST_FILES, MOST_BYTES = 100_000, 512 << 20  # of one commit

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.errors import SlothError
-from sloth.files.paths import is_in_git_checkout
+from sloth.files.data_and_cache_directories import is_in_git_checkout
 from sloth.git.process import run_git, run_git_unchecked
 
 _MAX_COMMITS = 10_000

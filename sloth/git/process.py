@@ -9,10 +9,10 @@ from contextlib import nullcontext
 from pathlib import Path
 
 from sloth.errors import ConnectError, StateError, UsageError
-from sloth.files.progress_timeout import run_while_writing
+from sloth.files.run_download_until_stalled import run_while_writing
 from sloth.model.redaction import redact
 from sloth.model.timeout_factor import stretched
-from sloth.model.user import PROCESS
+from sloth.model.user_interaction import PROCESS
 
 _STALL_TIMEOUT = 300.0  # without progress
 # Set in hooks and aliases (`git rev-parse --local-env-vars`); they would lead every command to the user's repository.

@@ -8,7 +8,7 @@ from typing import Any
 from sloth.errors import UsageError
 from sloth.files.yaml_edit import KeyPath, YamlEditor
 from sloth.kube.applying.field_diff import find_list_key
-from sloth.kube.applying.manifests import parse_manifests
+from sloth.kube.applying.parse_manifests import parse_manifests
 from sloth.kube.wire import Object
 
 _START = re.compile(r"^(?=---(?:\s|\Z))", re.MULTILINE)

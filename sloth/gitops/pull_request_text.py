@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from sloth.model.markdown import format_code_block, format_inline_code
+from sloth.model.markdown_quoting import format_code_block, format_inline_code
 from sloth.model.redaction import redact
 from sloth.model.text_formatting import make_printable
 

@@ -9,16 +9,16 @@ from functools import partial
 
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan, format_plan
-from sloth.kube.applying.plan import Change
+from sloth.kube.applying.plan_types import Change
 from sloth.model.change import Mend, RunOperation
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import make_printable
 from sloth.operations.backup.prune_unattended import prune_unattended
 from sloth.operations.reconcile.actions import ReconcileResult, reconcile
 from sloth.operations.reconcile.preview import PendingApproval
-from sloth.runtime.git_source import GitSource
-from sloth.runtime.restart import restart_after_catch_up
-from sloth.runtime.spec import data_root
+from sloth.runtime.load_spec_and_state import data_root
+from sloth.runtime.locate_spec_in_git import GitSource
+from sloth.runtime.rerun_after_state_update import restart_after_catch_up
 
 EXIT_NEEDS_APPROVAL = 3  # the exit code; that of `sloth plan --exit-code` for pending changes
 LONGEST_PAUSE = 900.0  # seconds, after failures
@@ -127,7 +127,7 @@ def _store_plan(options: Options, cluster: str, label: str, waiting: PendingAppr
     from sloth.fleet.plans.planned_change import Part
     from sloth.fleet.plans.propose import list_fingerprints, propose
     from sloth.fleet.plans.store import PlanStore
-    from sloth.fleet.scope import open_owner_scope
+    from sloth.fleet.request_scope import open_owner_scope
 
     fix = Mend(title=f"Apply {label}", changes=(RunOperation(verb="reconcile"),))
     marks = [list_fingerprints(Part(lines=waiting.lines, risks=waiting.risks, marks=[waiting.digest]))]

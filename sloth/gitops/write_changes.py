@@ -9,26 +9,26 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from sloth.config.edit import Edit
-from sloth.config.edit_addons import enable_addons
-from sloth.config.edit_values import edit_values
-from sloth.config.editor_text import decode_text, encode_like_original
+from sloth.config.edit_spec_file import Edit
+from sloth.config.enable_and_disable_addons import enable_addons
 from sloth.config.load import Loaded, load
+from sloth.config.preserve_file_encoding import decode_text, encode_like_original
+from sloth.config.set_spec_values_by_path import edit_values
 from sloth.errors import ConfigError, UsageError
-from sloth.files.yaml_writer import format_editable_yaml
-from sloth.fleet.changes.merge import merge_three_way, strip_server_fields
+from sloth.files.go_safe_yaml_writer import format_editable_yaml
+from sloth.fleet.changes.three_way_merge import merge_three_way, strip_server_fields
 from sloth.git.bare_clone import FILE, Blob
 from sloth.gitops.manifest_editing import build_unwritable_error, keep_list_order, rewrite_object
 from sloth.kube import Client
-from sloth.kube.applying.manifests import parse_manifests, prepare_for_apply
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.parse_manifests import parse_manifests, prepare_for_apply
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.strategic_merge import PatchError, find_directives, strategic_merge, supports_strategic_merge
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import Object
-from sloth.manifests.sources import KUSTOMIZATIONS
+from sloth.manifests.read_apply_sources import KUSTOMIZATIONS
 from sloth.model.change import ActOnObjects, ApplyManifests, Change, DeleteObject, EditSpec, PatchObject, RunOperation
-from sloth.runtime.git_files import GitFiles
+from sloth.runtime.read_commit_files import GitFiles
 
 _TOOL_METADATA_KEYS = ("applyset.kubernetes.io/part-of", LAST_APPLIED)
 

@@ -11,10 +11,11 @@ from typing import NamedTuple
 
 from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.addon_manager.definition import APP, POSTGRES, UNVERSIONED
-from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.render_manifest_templates import LABEL
 from sloth.applications.application import Application, get_database_name
+from sloth.health.app_observation_types import PART_KINDS
 from sloth.health.applications.root_causes import mark_effects
-from sloth.health.applications.rules import (
+from sloth.health.applications.site_and_deploy_checks import (
     build_missing_finding,
     build_workload_finding,
     check_app_workloads,
@@ -25,16 +26,15 @@ from sloth.health.applications.rules import (
 )
 from sloth.health.applications.verdict import Verdict, build_verdict
 from sloth.health.backups import find_volume_backup_times
-from sloth.health.cluster_view import ADDONS, View
-from sloth.health.finding import healthy, unknown
-from sloth.health.observation import PART_KINDS
+from sloth.health.finding_constructors import healthy, unknown
+from sloth.health.rule_input_types import ADDONS, View
 from sloth.health.system_pods import NAMESPACE, find_nodes_of_unready_pods
-from sloth.kube.applying.inventory import members
+from sloth.kube.applying.apply_set_members import members
 from sloth.kube.workloads.object_health import evaluate_ready_count
-from sloth.kube.workloads.problems import SEVERITIES
-from sloth.kube.workloads.view import Map, part, text
+from sloth.kube.workloads.typed_view_base import Map, part, text
+from sloth.kube.workloads.unhealthy_state_to_finding import SEVERITIES
 from sloth.model.finding import Finding, Part, create_evidence
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec
 

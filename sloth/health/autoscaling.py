@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
-from sloth.health.cluster_view import View
-from sloth.health.finding import UP, unknown, warning
-from sloth.model.autoscaling import AUTOSCALER as AREA
-from sloth.model.autoscaling import SERVE, find_autoscaler_spec, is_autoscaler_served_on_nodes
+from sloth.health.finding_constructors import UP, unknown, warning
+from sloth.health.rule_input_types import View
+from sloth.model.autoscaler_server_placement import AUTOSCALER as AREA
+from sloth.model.autoscaler_server_placement import SERVE, find_autoscaler_spec, is_autoscaler_served_on_nodes
 from sloth.model.finding import Finding
-from sloth.model.maintenance import AUTOSCALER_REPORT, AUTOSCALER_SERVICE
+from sloth.model.maintenance_settings import AUTOSCALER_REPORT, AUTOSCALER_SERVICE
 from sloth.model.spec import PoolSpec
 from sloth.model.text_formatting import format_short_list, make_printable, pluralize
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.health.cluster_view import HOLDS, View
-from sloth.health.finding import critical, healthy, unknown
+from sloth.health.finding_constructors import critical, healthy, unknown
+from sloth.health.rule_input_types import HOLDS, View
 from sloth.model.finding import Finding
 
 _LABEL = r".metadata.labels.sloth\.dev/backup"

@@ -8,17 +8,17 @@ from datetime import datetime
 from typing import Any
 
 from sloth.backup.integrity import list_intact_volume_backups
+from sloth.backup.remove_systemd_timer import WAL_UNIT
 from sloth.backup.state_entries import get_installed_schedule, get_last_result
-from sloth.backup.timer import WAL_UNIT
-from sloth.backup.wal.reports import READ_REPORTS, Report, parse_reports
+from sloth.backup.wal.parse_shipping_reports import READ_REPORTS, Report, parse_reports
 from sloth.health.backups import AREA, list_included_pvcs
-from sloth.health.cluster_view import View
-from sloth.health.finding import BACK_UP, healthy, warning
+from sloth.health.finding_constructors import BACK_UP, healthy, warning
+from sloth.health.lost_local_volume_checks import read_pvcs
 from sloth.health.nodes import read_kube_nodes
-from sloth.health.volumes import read_pvcs
+from sloth.health.rule_input_types import View
 from sloth.model.finding import Finding
+from sloth.model.local_volume_types import VolumeCopy
 from sloth.model.text_formatting import format_age, format_timestamp
-from sloth.model.volume import VolumeCopy
 
 PROBE = f'echo "backup.logs=$({READ_REPORTS})"\n'
 _MAX_LAG = 180  # seconds

@@ -6,26 +6,26 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Any
 
-from sloth.backup.bucket_protection import EXPLAIN, SHARED_KEY, describe_unversioned_bucket
-from sloth.backup.certificate import compute_fingerprint
+from sloth.backup.check_bucket_delete_protection import EXPLAIN, SHARED_KEY, describe_unversioned_bucket
 from sloth.backup.control_plane_storage import build_listing_command, is_on_control_plane
 from sloth.backup.integrity import list_intact_volume_backups
 from sloth.backup.last_drill import get_last_drill
 from sloth.backup.overdue import UNSCHEDULED_DAYS, compute_overdue_cutoff
-from sloth.backup.recent import summarize_backups
+from sloth.backup.query_node_volumes import MAX_GIB
+from sloth.backup.read_key_certificate import compute_fingerprint
+from sloth.backup.read_newest_for_status import summarize_backups
+from sloth.backup.remove_systemd_timer import SEND, UNIT
 from sloth.backup.scripts import CERTIFICATE, LIST_SENT, PROTECTION
 from sloth.backup.state_entries import find_future_dated, get_current_keys, get_installed_schedule, get_last_location, has_backups
-from sloth.backup.timer import SEND, UNIT
 from sloth.backup.volume_selection import describe_unmatched_hooks, get_scheduled_selection, list_required_claims
-from sloth.backup.volumes import MAX_GIB
-from sloth.health import volumes
-from sloth.health.cluster_view import View
-from sloth.health.finding import BACK_UP, UP, healthy, warning
+from sloth.health import lost_local_volume_checks
+from sloth.health.finding_constructors import BACK_UP, UP, healthy, warning
+from sloth.health.rule_input_types import View
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity
 from sloth.model.spec import BackupSpec
 from sloth.model.text_formatting import format_age, format_short_list, format_size, pluralize
-from sloth.model.volume_status import BackupCopy, Sources
+from sloth.model.volume_data_location import BackupCopy, Sources
 
 AREA = "backup"
 TIMER_PROBE = f"""echo "backup.result=$(systemctl show --value -p Result {UNIT}.service 2>/dev/null)"
@@ -44,7 +44,7 @@ _NEAR_LIMIT = 0.8  # of the size of one copy
 
 def list_included_pvcs(view: View, backup: BackupSpec) -> dict[str, str]:
     """Map the PVCs that the spec includes in backups to their PersistentVolumes."""
-    claims = volumes.read_pvcs(view)
+    claims = lost_local_volume_checks.read_pvcs(view)
     if claims is None:
         return {}
     found = {claim.volume.claim: claim.volume.name for claim in claims if claim.is_wanted(backup.volumes)}
@@ -60,7 +60,7 @@ def find_volume_backup_times(view: View) -> dict[str, int]:
         claim: view.backups.get_volume_backup_time(volume) for claim, volume in list_included_pvcs(view, view.spec.backup).items()
     }
     copies = [BackupCopy(stored.manifest.name, stored.copy) for stored in list_intact_volume_backups(view.backups.rows)]
-    for volume in volumes.read_local_volumes(view) or ():
+    for volume in lost_local_volume_checks.read_local_volumes(view) or ():
         if volume.bound and volume.continues and times.get(volume.claim) == 0:
             times[volume.claim] = Sources(machines=volume.nodes, backups=copies).view(volume).taken
     return times
@@ -282,7 +282,7 @@ def check_sizes(view: View) -> Iterator[Finding]:
 def check_hooks(view: View) -> Iterator[Finding]:
     """Report the backup hooks that match no PVC. It is only a risk, because their workload may be deployed later."""
     wanted = view.spec.backup.volumes
-    claims = volumes.read_pvcs(view)
+    claims = lost_local_volume_checks.read_pvcs(view)
     if claims is None:
         return
     listed = [claim.volume.claim for claim in claims if not claim.explain_why_not_backed_up(wanted)]
@@ -293,7 +293,7 @@ def check_hooks(view: View) -> Iterator[Finding]:
 def check_database_hooks(view: View) -> Iterator[Finding]:
     """Report the `postgres` databases that have a backup hook in the spec, because its author expects that hook to run."""
     named = {pattern for hook in view.spec.backup.volumes.hooks for pattern in hook.claims}
-    for claim in volumes.read_pvcs(view) or ():
+    for claim in lost_local_volume_checks.read_pvcs(view) or ():
         if claim.is_database and claim.volume.claim in named:
             summary = "its backup hook does not run, because `postgres` needs none"
             yield warning(AREA, claim.volume.claim, summary, "sloth explain backup-hook-unused", code="backup-hook-unused")
@@ -331,7 +331,7 @@ def _list_new_pvcs(view: View) -> list[str]:
     if not view.backups.rows or not get_scheduled_selection(view.spec.backup):
         return []
     due, times = _find_pvc_backup_due_time(view), _list_supported_pvcs(view)
-    uncopied = [claim.volume for claim in volumes.read_pvcs(view) or () if times.get(claim.volume.claim) == 0]
+    uncopied = [claim.volume for claim in lost_local_volume_checks.read_pvcs(view) or () if times.get(claim.volume.claim) == 0]
     recent = [volume for volume in uncopied if volume.created and datetime.fromisoformat(volume.created).timestamp() > due]
     return [volume.claim for volume in recent if not _had_other_volume(view, volume.claim)]
 
@@ -346,7 +346,7 @@ def _list_unsupported_pvcs(view: View) -> dict[str, str]:
     """Map the selected PVCs that backups cannot include to the reason."""
     wanted = view.spec.backup.volumes
     gaps = {}
-    for claim in volumes.read_pvcs(view) or ():
+    for claim in lost_local_volume_checks.read_pvcs(view) or ():
         volume, reason = claim.volume, claim.explain_why_not_backed_up(wanted)
         # Labels can tie a folder to one node, which only its copy shows here.
         is_copied = volume.path and volume.provisioned and view.backups.get_volume_backup_time(volume.name)

@@ -11,10 +11,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.analytics.usage_limits import find_etcd_quota
-from sloth.health.cluster_view import ETCD_LOG, MEMBERS, STATUS, View
-from sloth.health.data_corruption import find_corruption_message
-from sloth.health.finding import RECOVER, UP, critical, healthy, unknown, warning
+from sloth.analytics.eviction_and_etcd_thresholds import find_etcd_quota
+from sloth.health.detect_corruption_in_logs import find_corruption_message
+from sloth.health.finding_constructors import RECOVER, UP, critical, healthy, unknown, warning
+from sloth.health.rule_input_types import ETCD_LOG, MEMBERS, STATUS, View
 from sloth.model.finding import Finding, create_evidence
 from sloth.model.text_formatting import pluralize
 

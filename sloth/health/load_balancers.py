@@ -7,17 +7,17 @@ from collections.abc import Collection, Iterator, Sequence
 from datetime import UTC, datetime
 
 from sloth.addon_manager.definition import is_in_catalogue, load_addon
-from sloth.addon_manager.ingress import list_ingress_with_balancer
-from sloth.health.cluster_view import BALANCER_EVENTS, BALANCERS, View
-from sloth.health.finding import healthy, unknown, warning
+from sloth.addon_manager.locate_ingress_controller import list_ingress_with_balancer
+from sloth.health.finding_constructors import healthy, unknown, warning
+from sloth.health.rule_input_types import BALANCER_EVENTS, BALANCERS, View
 from sloth.kube.wire import Object
-from sloth.kube.workloads.load_balancers import explain_missing_address
+from sloth.kube.workloads.explain_pending_load_balancer import explain_missing_address
 from sloth.model.finding import Finding
-from sloth.model.guessable_secrets import note_object_names
-from sloth.model.program_output import quote_output
+from sloth.model.mask_guessable_secrets import note_object_names
 from sloth.model.redaction import redact
 from sloth.model.spec import ClusterSpec
-from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored_ranges
+from sloth.model.withhold_program_output import quote_output
+from sloth.security.find_ignored_source_ranges import GROUPS_SINCE, RULES, find_ignored_ranges
 
 _AREA = "balancers"
 SERVICE_FIELDS, EVENT_FIELDS = "spec.type=LoadBalancer", "involvedObject.kind=Service"

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from sloth import registry
-from sloth.health.cluster_view import View
-from sloth.health.finding import UP, unknown, warning
+from sloth.health.finding_constructors import UP, unknown, warning
+from sloth.health.rule_input_types import View
 from sloth.model.finding import Finding
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE, MAINTENANCE_TIMER
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE, MAINTENANCE_TIMER
 from sloth.model.maintenance_state import MaintenanceState, find_unfinished_job, parse_newest_state
 from sloth.model.text_formatting import format_age, make_printable
 

@@ -8,11 +8,11 @@ from itertools import combinations
 from math import comb
 from typing import Any
 
-from sloth.health.cluster_view import View
-from sloth.health.finding import UP, critical, healthy, unknown, warning
+from sloth.health.direct_pod_route_checks import check_trusted_network, describe_pod_route
+from sloth.health.finding_constructors import UP, critical, healthy, unknown, warning
+from sloth.health.rule_input_types import View
 from sloth.health.tailnet import check_tailnet, is_on_tailnet, iter_tailnet_pair_rows
-from sloth.health.trusted_network import check_trusted_network, describe_pod_route
-from sloth.mesh.node_facts import PING_SAMPLE_SIZE, find_new_address, has_foreign_address
+from sloth.mesh.query_addresses_and_guests import PING_SAMPLE_SIZE, find_new_address, has_foreign_address
 from sloth.mesh.routes import explain_no_direct_route, relays_between, sends_keepalives
 from sloth.model.finding import Finding
 from sloth.model.node import Node

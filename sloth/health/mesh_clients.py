@@ -7,10 +7,10 @@ from dataclasses import replace
 from ipaddress import IPv4Address
 from typing import Any
 
-from sloth.health.cluster_view import View
-from sloth.health.finding import UP, healthy, unknown, warning
-from sloth.mesh.clients import Client
-from sloth.mesh.node_facts import Guest
+from sloth.health.finding_constructors import UP, healthy, unknown, warning
+from sloth.health.rule_input_types import View
+from sloth.mesh.query_addresses_and_guests import Guest
+from sloth.mesh.wireguard_client_config import Client
 from sloth.model.finding import Finding
 from sloth.model.text_formatting import format_age, format_short_list
 

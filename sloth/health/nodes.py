@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from sloth.health.cluster_view import NODES, View
-from sloth.health.containerd import find_damage
-from sloth.health.finding import RECOVER, UP, Repair, build_repair, critical, healthy, unknown, warning
+from sloth.health.containerd_database_damage import find_damage
+from sloth.health.finding_constructors import RECOVER, UP, Repair, build_repair, critical, healthy, unknown, warning
+from sloth.health.rule_input_types import NODES, View
 from sloth.health.unreachable import explain_unreachable
 from sloth.kube.workloads.object_health import list_pressures
 from sloth.model.finding import Finding

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from sloth.health.cluster_view import PODS, View
-from sloth.health.finding import UP, build_finding, healthy, unknown, warning
+from sloth.health.finding_constructors import UP, build_finding, healthy, unknown, warning
+from sloth.health.rule_input_types import PODS, View
 from sloth.kube.workloads.object_health import evaluate_ready_count, is_leftover_pod, list_crash_looping
-from sloth.kube.workloads.problems import SEVERITIES
-from sloth.kube.workloads.view import Map
+from sloth.kube.workloads.typed_view_base import Map
+from sloth.kube.workloads.unhealthy_state_to_finding import SEVERITIES
 from sloth.model.finding import Finding
 
 AREA = "pods"

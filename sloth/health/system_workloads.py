@@ -9,11 +9,11 @@ from datetime import datetime
 
 from sloth.health import system_pods
 from sloth.health.addons import LABEL as ADDON
-from sloth.health.cluster_view import SYSTEM, View
-from sloth.health.finding import critical, healthy, unknown, warning
+from sloth.health.finding_constructors import critical, healthy, unknown, warning
+from sloth.health.rule_input_types import SYSTEM, View
 from sloth.kube.workloads.object_health import count_pods, is_sick, read_state
-from sloth.kube.workloads.problems import state_to_finding
-from sloth.kube.workloads.view import Map, part, text
+from sloth.kube.workloads.typed_view_base import Map, part, text
+from sloth.kube.workloads.unhealthy_state_to_finding import state_to_finding
 from sloth.model.bundled_components import parse_disable_list
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from itertools import combinations
 from typing import Any
 
-from sloth.health.cluster_view import View
-from sloth.health.finding import UP, critical, healthy, unknown, warning
+from sloth.health.finding_constructors import UP, critical, healthy, unknown, warning
+from sloth.health.rule_input_types import View
 from sloth.mesh.tailscale.node_steps import SCRIPT
-from sloth.mesh.tailscale.state import find_unrouted_nodes, is_carrying_traffic, read_peers
+from sloth.mesh.tailscale.parse_tailnet_status import find_unrouted_nodes, is_carrying_traffic, read_peers
 from sloth.model.finding import Finding
 from sloth.model.spec import TAILSCALE_MTU
 

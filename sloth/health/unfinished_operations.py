@@ -8,13 +8,13 @@ from collections.abc import Iterator
 from sloth.backup.names import parse_cluster_name
 from sloth.certificates.unfinished_rotations import list_unfinished_rotations
 from sloth.health.autoscaling import list_scaling_nodes
-from sloth.health.cluster_view import RESTORING, View
-from sloth.health.finding import warning
-from sloth.model import encryption
+from sloth.health.finding_constructors import warning
+from sloth.health.rule_input_types import RESTORING, View
+from sloth.model import secrets_at_rest_key_rotation
 from sloth.model.finding import Finding
 from sloth.model.missed_changes import describe_missed
 from sloth.model.pending_change import PendingChange
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import format_short_list, make_printable
 
 _WITH_OWN_ENDING = ("volumes/half-replaced", "backup/restore-unfinished")  # their commands end the goal too
@@ -23,7 +23,7 @@ _WITH_OWN_ENDING = ("volumes/half-replaced", "backup/restore-unfinished")  # the
 def check_unfinished(view: View) -> Iterator[Finding]:
     """Report each unfinished operation, and the changes that unreachable nodes have missed."""
     operations = [(error.summary, error.hint) for error in view.unfinished]
-    keys = encryption.parse(view.record.encryption)
+    keys = secrets_at_rest_key_rotation.parse(view.record.encryption)
     if keys and not keys.settled and not (view.record.goal or operations):  # `up` and a restore also change the keys
         operations.append(("a rotation of the encryption key is not finished", "sloth certs rotate --encryption-key"))
     begun = list_unfinished_rotations(view.record)

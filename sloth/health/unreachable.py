@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.health.cluster_view import UNREACHABLE_CODE, UNREACHABLE_REASON, View
+from sloth.health.rule_input_types import UNREACHABLE_CODE, UNREACHABLE_REASON, View
 from sloth.model.lost_node_hints import REFRESH
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from sloth.health.cluster_view import View
-from sloth.health.finding import UP, critical, healthy, unknown, warning
+from sloth.health.finding_constructors import UP, critical, healthy, unknown, warning
+from sloth.health.rule_input_types import View
 from sloth.model.finding import Finding
 from sloth.model.virtual_ip import UNKNOWN, VirtualIpFacts
 from sloth.node_setup.virtual_ip import UNIT

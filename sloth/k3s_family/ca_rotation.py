@@ -1,4 +1,4 @@
-"""Replaces the supervisor's five certificate authorities in stages (sloth.certificates.ca_rotation).
+"""Replaces the supervisor's five certificate authorities in stages (sloth.certificates.ca_rotation_stages).
 
 `certificate rotate-ca` loads new ones into the datastore; a server reads them when it starts and renews every certificate signed
 by another key; an agent fetches them and requests new certificates whenever it starts; servers come first, then agents
@@ -16,15 +16,15 @@ from base64 import b64decode
 from hashlib import sha256
 from shlex import quote
 
-from sloth.certificates.ca_rotation import Authority, Rotation
-from sloth.certificates.ca_rotation_steps import published, restart_workloads
-from sloth.k3s_family.node_state import build_ready_condition
-from sloth.k3s_family.prepare import build_restart_step
+from sloth.certificates.ca_rotation_stages import Authority, Rotation
+from sloth.certificates.spread_rotated_cas_to_pods import published, restart_workloads
+from sloth.k3s_family.node_membership_steps import build_ready_condition
+from sloth.k3s_family.prepare_host_steps import build_restart_step
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Put, Script, Step, Wait, run_step
-from sloth.node_setup.admin_access import WHY
+from sloth.model.node_step_types import Ask, Do, Put, Script, Step, Wait, run_step
+from sloth.node_setup.admin_kubectl_commands import WHY
 
 _ETCD = "etcd"  # a folder
 # An authority -> its files below server/tls, without endings.

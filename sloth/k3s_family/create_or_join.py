@@ -14,9 +14,15 @@ from shlex import quote
 from typing import Any
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.k3s_family.clean import build_reset_step
-from sloth.k3s_family.config import render_cluster_init_file, render_join_file
-from sloth.k3s_family.node_state import (
+from sloth.k3s_family.format_join_token import (
+    PREDICTED_PASSWORD,
+    PREDICTED_TOKEN,
+    SERVER_TOKEN,
+    build_no_token_error,
+    format_token,
+)
+from sloth.k3s_family.join_load_balancer import render_membership_file
+from sloth.k3s_family.node_membership_steps import (
     PORTS,
     ask_node_state,
     build_ready_condition,
@@ -27,16 +33,16 @@ from sloth.k3s_family.node_state import (
     wait_for_interrupted_start,
     wait_until_ready,
 )
-from sloth.k3s_family.registration import render_membership_file
-from sloth.k3s_family.secure_token import PREDICTED_PASSWORD, PREDICTED_TOKEN, SERVER_TOKEN, build_no_token_error, format_token
+from sloth.k3s_family.remove_node_data import build_reset_step
+from sloth.k3s_family.render_config_files import render_cluster_init_file, render_join_file
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_step_types import Ask, Do, Put, Script, Step, Wait, run_step, run_steps
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Script, Step, Wait, run_step, run_steps
-from sloth.node_setup.admin_access import WHY
+from sloth.node_setup.admin_kubectl_commands import WHY
+from sloth.node_setup.detect_slow_api_server import comes_up
 from sloth.node_setup.port_conflicts import taken_port
-from sloth.node_setup.slow_api import comes_up
 
 
 def create_cluster(node: Node, cluster: Cluster, variant: K3sVariant, word: Mapping[str, Any]) -> Script[None]:

@@ -6,49 +6,49 @@ from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar
 
-from sloth.certificates.ca_rotation import Rotation
-from sloth.certificates.certificate_file import CertificateFile
-from sloth.certificates.token_keys import TokenKeys
+from sloth.certificates.ca_rotation_stages import Rotation
+from sloth.certificates.node_certificate_file_type import CertificateFile
+from sloth.certificates.service_account_key_type import TokenKeys
 from sloth.certificates.token_renewal import renew_token_files, renew_token_secrets, restart_network_pods
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.errors import SlothError
-from sloth.etcd.access import EtcdAccess
+from sloth.etcd.connection_settings import EtcdAccess
 from sloth.k3s_family import (
-    agents,
-    bootstrap,
     ca_rotation,
-    certs,
-    checks,
-    clean,
     create_or_join,
-    encryption,
+    decrypt_bootstrap_data,
+    list_and_renew_certificates,
+    managed_flag_checks,
     releases,
+    remove_node_data,
+    restart_outdated_agents,
     restore,
-    service_account_keys,
+    rotate_encryption_key,
+    rotate_service_account_keys,
     upgrade,
 )
-from sloth.k3s_family import join_tokens as token_rotation
-from sloth.k3s_family.config import list_disabled_components
-from sloth.k3s_family.external_address import remove_stale_addresses
+from sloth.k3s_family import rotate_join_tokens as token_rotation
 from sloth.k3s_family.extra_config import CONFIG_SCHEMA
-from sloth.k3s_family.node_state import build_removed_condition, start_supervisor
-from sloth.k3s_family.prepare import TEXTS, build_prepare_steps, build_restart_step
+from sloth.k3s_family.node_membership_steps import build_removed_condition, start_supervisor
+from sloth.k3s_family.prepare_host_steps import TEXTS, build_prepare_steps, build_restart_step
 from sloth.k3s_family.releases import Downloads, Release
+from sloth.k3s_family.remove_stale_external_ips import remove_stale_addresses
+from sloth.k3s_family.render_config_files import list_disabled_components
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.artifact import Need
-from sloth.model.cis import CisLayout
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
-from sloth.model.join_tokens import JoinTokens
+from sloth.model.cis_scan_distribution_layout import CisLayout
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.join_token_rotation import JoinTokens
 from sloth.model.node import Node
+from sloth.model.node_binary_and_image_types import Need
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.node_restore_layout import NodeState
+from sloth.model.node_step_types import Do, Retry, Script, Step
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, Role
-from sloth.model.step import Do, Retry, Script, Step
 from sloth.node_setup.audit_log import audit_log_path
 from sloth.node_setup.hardening import HARDENING_OPTIONS
-from sloth.node_setup.host import HOST_TOOLS
 from sloth.node_setup.kubectl.remove_node import leave
+from sloth.node_setup.prepare_operating_system import HOST_TOOLS
 
 
 class K3sFamily(Distribution):
@@ -97,7 +97,7 @@ class K3sFamily(Distribution):
         return tuple(release.version for release in self.releases)
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        return checks.find_spec_problems(spec, self.variant)
+        return managed_flag_checks.find_spec_problems(spec, self.variant)
 
     def needs(self, version: str) -> Sequence[Need]:
         """List the artifacts to download: the supervisor and its files. Raises KeyError for a version that `release` rejects."""
@@ -170,10 +170,10 @@ class K3sFamily(Distribution):
         )
 
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
-        return clean.remove_from_host(node, cluster, self.variant)
+        return remove_node_data.remove_from_host(node, cluster, self.variant)
 
     def host_paths(self, node: Node, cluster: Cluster) -> Sequence[str]:
-        return clean.list_host_paths(node, cluster, self.variant)
+        return remove_node_data.list_host_paths(node, cluster, self.variant)
 
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
         """Return the administrator's kubeconfig.
@@ -204,13 +204,13 @@ class K3sFamily(Distribution):
         return f"{self.variant.data}/agent/containerd"
 
     def stop_containers(self, node: Node, cluster: Cluster) -> Step:
-        return clean.build_stop_step(self.variant, "sloth recover")
+        return remove_node_data.build_stop_step(self.variant, "sloth recover")
 
     def certificates(self) -> Sequence[CertificateFile]:
-        return certs.list_certificate_files(self.variant)
+        return list_and_renew_certificates.list_certificate_files(self.variant)
 
     def renew(self, node: Node, cluster: Cluster) -> Script[None]:
-        return certs.renew_certificates(node, cluster, self.variant)
+        return list_and_renew_certificates.renew_certificates(node, cluster, self.variant)
 
     def new_tokens(self, node: Node, cluster: Cluster, tokens: JoinTokens) -> Script[Secret]:
         return token_rotation.rotate_join_tokens(node, cluster, tokens, self.variant)
@@ -220,7 +220,7 @@ class K3sFamily(Distribution):
 
     def renew_worker(self, node: Node, cluster: Cluster) -> Script[None]:
         """Renew a worker's certificates by restarting its agent, which renews them when it starts."""
-        return certs.renew_certificates(node, cluster, self.variant)
+        return list_and_renew_certificates.renew_certificates(node, cluster, self.variant)
 
     def client_authority(self) -> str:
         return f"{self.variant.data}/server/tls/client-ca"
@@ -241,34 +241,34 @@ class K3sFamily(Distribution):
         return ca_rotation.distribute_ca_bundle(rotation, self.variant)
 
     def read_token_keys(self) -> Script[TokenKeys]:
-        return service_account_keys.read_keys(self.variant)
+        return rotate_service_account_keys.read_keys(self.variant)
 
     def apply_token_keys(self, node: Node, trusted: frozenset[str], key: Secret | None) -> Script[None]:
-        return service_account_keys.apply_keys(node, trusted, key, self.variant)
+        return rotate_service_account_keys.apply_keys(node, trusted, key, self.variant)
 
     def renew_token_secrets(self) -> Script[list[str]]:
         return renew_token_secrets(self.variant.admin)
 
     def renew_pod_tokens(self, node: Node, cluster: Cluster) -> Script[list[str]]:
-        return renew_token_files(service_account_keys.restart_kubelet(node, cluster.spec.network.cni, self.variant))
+        return renew_token_files(rotate_service_account_keys.restart_kubelet(node, cluster.spec.network.cni, self.variant))
 
     def restart_network_pods(self, node: Node, *, waits: bool) -> Script[None]:
         return restart_network_pods(node, self.variant.admin, waits=waits)
 
     def token_keys_path(self) -> str:
-        return service_account_keys.get_keys_path(self.variant)
+        return rotate_service_account_keys.get_keys_path(self.variant)
 
     def unseal_token_keys(self, token: str, values: Sequence[bytes]) -> bytes:
-        return bootstrap.decrypt_bootstrap_file("ServiceKey", token, values)
+        return decrypt_bootstrap_data.decrypt_bootstrap_file("ServiceKey", token, values)
 
     def rotate_secret_key(self, server: Node, cluster: Cluster) -> Script[bool]:
-        return encryption.advance_key_rotation(server, self.variant)
+        return rotate_encryption_key.advance_key_rotation(server, self.variant)
 
     def take_secret_key(self, node: Node, cluster: Cluster) -> Script[None]:
-        return encryption.reload_encryption_keys(node, cluster, self.variant)
+        return rotate_encryption_key.reload_encryption_keys(node, cluster, self.variant)
 
     def await_secret_key(self, server: Node, cluster: Cluster) -> Script[None]:
-        return encryption.wait_for_matching_keys(self.variant)
+        return rotate_encryption_key.wait_for_matching_keys(self.variant)
 
     def preload(self, node: Node, cluster: Cluster) -> Sequence[Step]:
         return upgrade.preload_images(node, cluster, self.variant)
@@ -285,7 +285,9 @@ class K3sFamily(Distribution):
         return upgrade.restart_with_settings(node, cluster, self.variant)
 
     def refresh_worker(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        return agents.refresh_agent(node, cluster, build_restart_step(node, self.variant, "the servers' settings"))
+        return restart_outdated_agents.refresh_agent(
+            node, cluster, build_restart_step(node, self.variant, "the servers' settings")
+        )
 
     def update_kube_proxy(self, server: Node, cluster: Cluster) -> Script[None]:
         return remove_stale_addresses(cluster, self.variant)
@@ -310,7 +312,7 @@ class K3sFamily(Distribution):
         return restore.stop_and_move_data_aside(node, cluster, self.variant)
 
     def node_state(self, node: Node, cluster: Cluster) -> NodeState:
-        return clean.describe_node_state(node, cluster, self.variant)
+        return remove_node_data.describe_node_state(node, cluster, self.variant)
 
     def restore(self, node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
         return restore.restore_snapshot(node, cluster, snapshot, self.variant)
@@ -329,4 +331,6 @@ class K3sFamily(Distribution):
 
     def unseal_encryption(self, read_file: Callable[[str], bytes], read_values: Callable[[str], Sequence[bytes]]) -> bytes:
         token = read_file(self.variant.server_token).decode()
-        return bootstrap.decrypt_bootstrap_file("EncryptionConfig", token, read_values(bootstrap.PREFIX))
+        return decrypt_bootstrap_data.decrypt_bootstrap_file(
+            "EncryptionConfig", token, read_values(decrypt_bootstrap_data.PREFIX)
+        )

@@ -12,10 +12,10 @@ from dataclasses import dataclass, field
 from typing import overload
 
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.artifact import Need
-from sloth.model.versions import format_minor_version, nearest_release, parse_version, parse_version_numbers
-from sloth.node_setup.cni import cni_needs
-from sloth.versions.data import version_data
+from sloth.model.kubernetes_version_rules import format_minor_version, nearest_release, parse_version, parse_version_numbers
+from sloth.model.node_binary_and_image_types import Need
+from sloth.node_setup.cni_plugin_artifacts import cni_needs
+from sloth.versions.load_release_data import version_data
 
 _PINS = {(1, 35): 7, (1, 36): 3}  # minor -> the first patch
 _SERVERS = ("control-plane",)

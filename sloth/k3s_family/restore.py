@@ -11,19 +11,19 @@ from __future__ import annotations
 
 import hashlib
 
-from sloth.backup.aside import keep_copy_step, render_aside_script, scratch_folder, set_aside_step
+from sloth.backup.move_node_data_aside import keep_copy_step, render_aside_script, scratch_folder, set_aside_step
 from sloth.contracts.distribution import JoinInfo
-from sloth.k3s_family.clean import describe_node_state
-from sloth.k3s_family.config import render_cluster_init_file, render_join_file
 from sloth.k3s_family.create_or_join import format_agent_token
 from sloth.k3s_family.extra_config import read_config
-from sloth.k3s_family.node_state import record_membership, start_supervisor, wait_until_ready
-from sloth.k3s_family.prepare import TEXTS
+from sloth.k3s_family.node_membership_steps import record_membership, start_supervisor, wait_until_ready
+from sloth.k3s_family.prepare_host_steps import TEXTS
+from sloth.k3s_family.remove_node_data import describe_node_state
+from sloth.k3s_family.render_config_files import render_cluster_init_file, render_join_file
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Ask, Do, Put, Retry, Script, Step, Wait, run_step
-from sloth.node_setup.admin_access import WHY
+from sloth.model.node_step_types import Ask, Do, Put, Retry, Script, Step, Wait, run_step
+from sloth.node_setup.admin_kubectl_commands import WHY
 
 SCRATCH_ETCD = "/usr/local/lib/sloth/etcd"  # upstream's server, for trying a backup out
 

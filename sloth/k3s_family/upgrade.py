@@ -5,13 +5,18 @@ Order (servers one at a time, then agents) and migration of data: docs.k3s.io "M
 
 from __future__ import annotations
 
-from sloth.k3s_family.node_state import build_ready_condition, compute_start_timeout, wait_until_ready
-from sloth.k3s_family.prepare import build_artifact_steps, build_restart_step, build_supervisor_unit, record_binary_version
+from sloth.k3s_family.node_membership_steps import build_ready_condition, compute_start_timeout, wait_until_ready
+from sloth.k3s_family.prepare_host_steps import (
+    build_artifact_steps,
+    build_restart_step,
+    build_supervisor_unit,
+    record_binary_version,
+)
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Script, Step, Wait
-from sloth.node_setup.admin_access import WHY
+from sloth.model.node_step_types import Script, Step, Wait
+from sloth.node_setup.admin_kubectl_commands import WHY
 
 
 def preload_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:

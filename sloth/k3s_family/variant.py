@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.etcd.access import POD_WORDS, EtcdAccess
-from sloth.model.cis import CisLayout
-from sloth.node_setup.admin_access import Admin
-from sloth.node_setup.api_balancer import Front
+from sloth.etcd.connection_settings import POD_WORDS, EtcdAccess
+from sloth.model.cis_scan_distribution_layout import CisLayout
+from sloth.node_setup.admin_kubectl_commands import Admin
 from sloth.node_setup.finalize_cluster import Settling
 from sloth.node_setup.hardening import EXEMPT_NAMESPACES
+from sloth.node_setup.local_api_load_balancer import Front
 
 CONTAINERD = "/run/k3s/containerd/containerd.sock"  # of both
 # Local ports of sloth's balancer. 6444 is not free: behind a K3s server it is the API server's own, and agents balance there.

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
-from sloth.kube.proxies import find_environment_proxy
+from sloth.kube.select_http_proxy import find_environment_proxy
 
 _EXTENSION = "sloth.dev/control-plane"  # other clients ignore it
 _CONNECT_TIMEOUT = 3.0  # seconds for one address

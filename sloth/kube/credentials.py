@@ -22,12 +22,12 @@ from sloth.errors import CredentialsError
 from sloth.kube.connection import Connection, ExecPlugin, Oidc
 from sloth.kube.faults import ApiError
 from sloth.kube.pem import describe_validity_problem
-from sloth.model import secret_variables
+from sloth.model import hide_secret_env_variables
 from sloth.model.secret import Secret
-from sloth.model.user import PROCESS
+from sloth.model.user_interaction import PROCESS
 
 if TYPE_CHECKING:
-    from sloth.kube.oidc_renewal import OidcTokenRenewal
+    from sloth.kube.locked_oidc_renewal import OidcTokenRenewal
 
 _NEW_KUBECONFIG_HINT = "get a new kubeconfig; for a cluster made by sloth: `sloth kubeconfig --merge`"
 _TOKEN_FILE_TTL = 60.0  # seconds until a token file is looked at again, as client-go does
@@ -132,7 +132,7 @@ class Credentials:
 
 
 def _create_oidc_renewal(oidc: Oidc, now: Callable[[], float]) -> OidcTokenRenewal:
-    from sloth.kube.oidc_renewal import OidcTokenRenewal
+    from sloth.kube.locked_oidc_renewal import OidcTokenRenewal
 
     return OidcTokenRenewal(oidc, now)
 
@@ -152,7 +152,7 @@ def run_plugin(plugin: ExecPlugin, connection: Connection) -> Given:
     # With its input from a pipe, a plugin still shows what to open in a browser.
     shown = interactive or (plugin.interactive != "Never" and sys.stderr is not None and sys.stderr.isatty())
     env = {
-        **(secret_variables.get_environment_with_secrets() if _is_sloth_plugin(plugin) else os.environ),
+        **(hide_secret_env_variables.get_environment_with_secrets() if _is_sloth_plugin(plugin) else os.environ),
         **dict(plugin.env),
         "KUBERNETES_EXEC_INFO": json.dumps(build_exec_info(plugin, connection, interactive=interactive)),
     }

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 from sloth.kube.discovery import Found
 
 

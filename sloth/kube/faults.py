@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.model.guessable_secrets import is_for_member
+from sloth.model.mask_guessable_secrets import is_for_member
 from sloth.model.secret import MASK, knows_guessable_value
 
 _REQUEST_WORDS = re.compile(r"(get|list|watch|create|replace|patch|apply|delete|log of) ([a-z][\w.-]*)(?= |$)")  # Resource.words

@@ -14,9 +14,9 @@ from collections.abc import Callable, Generator, Iterable
 from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar
 
-from sloth.kube.api import named, resolve_single_namespace
 from sloth.kube.builtin_kinds import BUILTIN
 from sloth.kube.resource import match
+from sloth.kube.selectors_patches_and_pages import named, resolve_single_namespace
 from sloth.kube.wire import Answer, Object, Request, document
 
 T = TypeVar("T")

@@ -13,11 +13,11 @@ import httpx2
 
 from sloth import __version__
 from sloth.kube.connection import Connection
-from sloth.kube.kubeconfig_fields import broken
-from sloth.kube.proxies import find_proxy_url
+from sloth.kube.read_kubeconfig_file_fields import broken
+from sloth.kube.select_http_proxy import find_proxy_url
 from sloth.kube.tls import create_connection_context
 from sloth.kube.wire import Answer, Broken, Request
-from sloth.model.author import find_author, format_user_agent
+from sloth.model.identify_change_author import find_author, format_user_agent
 from sloth.model.secret import Secret
 
 CONNECT = 10.0  # seconds
@@ -141,7 +141,7 @@ def settings(
         except ValueError as error:
             raise broken(connection.name, f"`proxy-url`: {error}") from error
     if connection.route:
-        from sloth.kube.route_transport import create_route_transport
+        from sloth.kube.async_tunnel_transport import create_route_transport
 
         chosen["transport"] = create_route_transport(connection.route, chosen)
     return chosen

@@ -22,7 +22,7 @@ from sloth import __version__
 from sloth.kube.connection import Connection
 from sloth.kube.route import no_tls, shut
 from sloth.kube.wire import Answer, Broken, Request
-from sloth.model.author import find_author, format_user_agent
+from sloth.model.identify_change_author import find_author, format_user_agent
 from sloth.model.secret import Secret
 
 CONNECT = 10.0  # seconds
@@ -164,7 +164,7 @@ class Connections:
         url = urlsplit(connection.server)
         self._route, self._proxy = connection.route, None
         if connection.proxy or any(name.lower().endswith("_proxy") for name in os.environ):
-            from sloth.kube.proxies import resolve_proxy
+            from sloth.kube.select_http_proxy import resolve_proxy
 
             self._proxy = resolve_proxy(connection)
         self._dial: Callable[[float], socket.socket] | None = connection.route.dial if connection.route else None

@@ -9,9 +9,9 @@ from types import TracebackType
 from sloth.errors import SlothError
 from sloth.kube._sync.client import Client
 from sloth.kube._sync.transport import Body
-from sloth.kube.api import Select, Selector
 from sloth.kube.informer_store import Indexer, Store, Subscription, build_informer_error, build_not_synced_error
 from sloth.kube.resource import Resource
+from sloth.kube.selectors_patches_and_pages import Select, Selector
 from sloth.kube.threads import STOP, Stopped
 from sloth.kube.watch import Event, Watch
 

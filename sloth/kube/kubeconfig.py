@@ -18,9 +18,9 @@ from urllib.parse import urlsplit
 import msgspec
 
 from sloth.errors import UsageError
-from sloth.files.msgspec_types import prepare
+from sloth.files.msgspec_thread_safety import prepare
 from sloth.kube.connection import Connection
-from sloth.kube.kubeconfig_fields import broken, read_data_or_file
+from sloth.kube.read_kubeconfig_file_fields import broken, read_data_or_file
 from sloth.model.secret import Secret
 
 _INNER = {"clusters": "cluster", "users": "user", "contexts": "context"}
@@ -160,7 +160,7 @@ def load(explicit: Path | None = None, env: Mapping[str, str] = os.environ) -> K
 
 def read(text: bytes, name: str) -> dict[str, Any]:
     """Parse the first YAML document of a kubeconfig file, as kubectl does. Raises KubernetesError."""
-    from sloth.files.yaml_nodes import UnreadableYaml, compose_documents, decode_yaml_bytes
+    from sloth.files.compose_limited_yaml import UnreadableYaml, compose_documents, decode_yaml_bytes
 
     try:
         node = next(compose_documents(decode_yaml_bytes(text)), None)
@@ -178,7 +178,7 @@ def read(text: bytes, name: str) -> dict[str, Any]:
 def _convert_yaml_node(node: Any, name: str = "") -> Any:
     """Convert a YAML node to a value. Scalars stay strings whatever they look like, because a token may consist of digits."""
     if node is None or name == "extensions":
-        from sloth.files.go_yaml import NodeConverter
+        from sloth.files.parse_yaml_like_go import NodeConverter
 
         return NodeConverter().of(node) if node else None
     if node.id == "scalar":
@@ -281,7 +281,7 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
 
         found = replace(found, route=find_failover_route(server, cluster))
     if user.get("exec") or user.get("auth-provider") or user.get("as"):
-        from sloth.kube.kubeconfig_users import add_advanced_auth  # most users have only a certificate or a token
+        from sloth.kube.parse_kubeconfig_auth import add_advanced_auth  # most users have only a certificate or a token
 
         return add_advanced_auth(found, cluster, user)
     return found

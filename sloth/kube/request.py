@@ -11,7 +11,7 @@ from urllib.parse import unquote, urlencode
 
 import msgspec
 
-from sloth.files.msgspec_types import prepare
+from sloth.files.msgspec_thread_safety import prepare
 
 APPLY_PATCH = "application/apply-patch+yaml"
 _VERBS = {"GET": "get", "HEAD": "get", "POST": "create", "PUT": "replace", "PATCH": "patch", "DELETE": "delete"}

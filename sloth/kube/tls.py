@@ -10,8 +10,8 @@ from pathlib import Path
 
 from sloth.errors import CredentialsError
 from sloth.kube.connection import Connection
-from sloth.kube.kubeconfig_fields import broken
 from sloth.kube.pem import extract_certificates, extract_private_key, is_key_encrypted, split_certificates
+from sloth.kube.read_kubeconfig_file_fields import broken
 from sloth.model.secret import Secret
 
 

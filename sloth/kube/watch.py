@@ -14,12 +14,12 @@ from typing import Any, Literal
 import msgspec
 
 from sloth.errors import ConnectError, SlothError
-from sloth.kube.api import EVERY, Select
 from sloth.kube.faults import ApiError, build_error_from_status
 from sloth.kube.resource import Resource, format_object_key
 from sloth.kube.retry import DEFAULT, Policy
+from sloth.kube.selectors_patches_and_pages import EVERY, Select
 from sloth.kube.wire import JSON, Object, Pause, Request
-from sloth.model.guessable_secrets import note_object_names
+from sloth.model.mask_guessable_secrets import note_object_names
 
 SERVER_SECONDS = (240, 300)  # the server ends a watch after a time in this range, so that watches do not end all at once
 

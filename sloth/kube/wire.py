@@ -11,7 +11,7 @@ from sloth.errors import KubernetesError
 from sloth.kube.faults import ApiError, build_error_from_status, parse_status_object
 from sloth.kube.request import APPLY_PATCH as APPLY_PATCH  # noqa: PLC0414
 from sloth.kube.request import Request as Request  # noqa: PLC0414  its documented import path
-from sloth.model.guessable_secrets import note_object_names
+from sloth.model.mask_guessable_secrets import note_object_names
 
 JSON = "application/json"
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"

@@ -9,16 +9,16 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.clouds.firewall_access import AUTO
+from sloth.clouds.resolve_firewall_sources import AUTO
 from sloth.errors import ConfigError, ConnectError, CredentialsError, KubernetesError, SlothError, UsageError
-from sloth.files.yaml_writer import yaml_text
-from sloth.managed.layout import find_service_and_cloud, read_layout
-from sloth.model.cluster import Cluster
-from sloth.model.managed import SeenCluster
-from sloth.model.phase import PhaseRun, UpdateRecord
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.managed.saved_pool_layout import find_service_and_cloud, read_layout
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.managed_cluster_types import SeenCluster
+from sloth.model.phase_and_request_types import PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.timeout_factor import stretched
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -129,7 +129,7 @@ def _access_denied_error(cluster: Cluster, error: SlothError) -> CredentialsErro
 
 
 def _unreachable_error(cluster: Cluster, error: SlothError) -> ConnectError:
-    from sloth.clouds.public_address import public_address
+    from sloth.clouds.detect_own_public_ip import public_address
 
     seen = cluster.seen.cluster
     allowed = (seen.allowed if seen else ()) or read_layout(cluster.record).access

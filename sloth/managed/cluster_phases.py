@@ -9,11 +9,14 @@ from typing import Any
 
 from sloth.clouds.availability_errors import location_errors, quota_errors, size_errors, size_unavailable_error
 from sloth.clouds.capacity_refusals import Choice, NoCapacity, refused_choices
-from sloth.clouds.placement import catalogue_request
-from sloth.clouds.pool_matching import PoolRequest, is_offered
-from sloth.clouds.protection import refuse_protected_resources
+from sloth.clouds.choose_size_location_image import catalogue_request
+from sloth.clouds.enforce_deletion_protection import refuse_protected_resources
+from sloth.clouds.match_pool_to_catalogue import PoolRequest, is_offered
 from sloth.errors import ConfigError, CredentialsError, MachinesError, StateError
-from sloth.managed.layout import (
+from sloth.managed.pool_changes import plan_pool_changes
+from sloth.managed.pool_cost_report import announce_bill, announce_fallback_sizes
+from sloth.managed.predict_outages import predict_layout_outages
+from sloth.managed.saved_pool_layout import (
     Layout,
     adopt_cloud_versions,
     build_managed_plan,
@@ -25,20 +28,22 @@ from sloth.managed.layout import (
     read_layout,
     region_of,
 )
-from sloth.managed.outages import predict_layout_outages
-from sloth.managed.pool_changes import plan_pool_changes
-from sloth.managed.prices import announce_bill, announce_fallback_sizes
 from sloth.model.addon_plan import AddonLosses
-from sloth.model.cloud import Catalogue
-from sloth.model.cluster import Cluster
+from sloth.model.cloud_plugin_types import Catalogue
+from sloth.model.cloud_resource_ownership import describe_resource
 from sloth.model.cluster_id import ensure_cluster_identity, get_cluster_id
-from sloth.model.managed import NodePool, Seen
-from sloth.model.outage import Outages
-from sloth.model.ownership import describe_resource
-from sloth.model.phase import AtService, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.managed_cluster_types import NodePool, Seen
+from sloth.model.phase_and_request_types import AtService, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.predicted_outage_types import Outages
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.phases.machines.fallback import advise_new_plan, forget_refusals, report_exhausted_choices, save_refused_choices
+from sloth.phases.machines.no_capacity_fallback import (
+    advise_new_plan,
+    forget_refusals,
+    report_exhausted_choices,
+    save_refused_choices,
+)
 
 # Gets the nodes that go and the losses of addons. Raises to refuse, and returns the run's `shown_losses`.
 Agree = Callable[[Sequence[str], AddonLosses], frozenset[str] | None]

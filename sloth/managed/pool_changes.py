@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from sloth.clouds.protection import refuse_if_protected
+from sloth.clouds.enforce_deletion_protection import refuse_if_protected
 from sloth.errors import ConfigError, UsageError
-from sloth.managed.layout import Layout, build_node_pool, describe_pool, find_service_and_cloud, next_pool_name
+from sloth.managed.saved_pool_layout import Layout, build_node_pool, describe_pool, find_service_and_cloud, next_pool_name
 from sloth.model.lost_node_hints import REPLACING_DELETES
-from sloth.model.managed import NodePool, SeenCluster
+from sloth.model.managed_cluster_types import NodePool, SeenCluster
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 # A change of these restarts every node, also where the cloud's plugin calls it an update: attribute -> field of the spec.

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from sloth import registry
 from sloth.errors import UsageError
-from sloth.model.command_needs import Refusal
+from sloth.model.command_preconditions import Refusal
 from sloth.model.lost_node_hints import REPLACING_DELETES
 from sloth.model.spec import ClusterSpec
 

@@ -7,19 +7,19 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from sloth.addon_manager.hooks import list_hook_events
-from sloth.addon_manager.source import Object, Source
+from sloth.addon_manager.manifest_source_protocols import Object, Source
+from sloth.addon_manager.run_helm_hooks import list_hook_events
 from sloth.errors import ConfigError, KubernetesError
-from sloth.kube.applying.manifests import parse_manifests
-from sloth.manifests.chart import HelmChart
+from sloth.kube.applying.parse_manifests import parse_manifests
+from sloth.manifests.addon_chart_renderer import HelmChart
 from sloth.manifests.chart_digest import chart_digest, hash_json
 from sloth.manifests.chart_downloads import Downloads
 from sloth.manifests.chart_files import check_metadata, read_chart, read_documents
 from sloth.manifests.chart_values import ChartValues
 from sloth.manifests.git_repository import clone, fetch_submodule, is_overlapping_path, list_submodules
-from sloth.manifests.renderers import render_kustomization
+from sloth.manifests.read_apply_sources import KUSTOMIZATIONS, Sources
+from sloth.manifests.render_kustomize_and_helm import render_kustomization
 from sloth.manifests.source_pins import SourcePins
-from sloth.manifests.sources import KUSTOMIZATIONS, Sources
 from sloth.model.redaction import find_secrets, register_secrets_for_masking
 from sloth.model.spec import AddonSpec, ClusterSpec
 

@@ -13,14 +13,14 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Any
 
-from sloth.artifacts.addon_file import CHART_LAYER
-from sloth.artifacts.docker_login import Login, normalize_registry_name
+from sloth.artifacts.download_addon_manifests import CHART_LAYER
 from sloth.artifacts.http_download import Http, Refused, tls_context
-from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.read_docker_credentials import Login, normalize_registry_name
+from sloth.artifacts.registry_mirrors_and_auth import Registries
 from sloth.artifacts.registry_pull import parse_image_reference, pull_layer, pull_to_directory, unpack_archive
 from sloth.errors import CredentialsError, KubernetesError, MachinesError
 from sloth.manifests.chart_files import read_documents
-from sloth.manifests.helm import run_helm
+from sloth.manifests.run_helm import run_helm
 from sloth.manifests.source_pins import strip_url_credentials
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import AddonSpec, ClusterSpec, RegistryLogin

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from sloth.errors import KubernetesError
-from sloth.files.go_yaml import NodeConverter, UnreadableYaml, compose_documents, decode_yaml_bytes
-from sloth.files.paths import find_existing_ancestor
+from sloth.files.data_and_cache_directories import find_existing_ancestor
+from sloth.files.parse_yaml_like_go import NodeConverter, UnreadableYaml, compose_documents, decode_yaml_bytes
 from sloth.kube.wire import Object
 from sloth.manifests.helmignore import IgnoreRules
 

@@ -9,11 +9,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from sloth.contracts.secret_ref import resolve
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.errors import ConfigError, KubernetesError
-from sloth.files.go_yaml import decode_yaml_bytes, dump_yaml_safe_json
+from sloth.files.parse_yaml_like_go import decode_yaml_bytes, dump_yaml_safe_json
 from sloth.manifests.chart_files import read_documents
-from sloth.manifests.sources import read_limited
+from sloth.manifests.read_apply_sources import read_limited
 from sloth.model.secret import learn
 from sloth.model.spec import AddonSpec
 

@@ -10,12 +10,12 @@ from pathlib import Path, PurePosixPath
 from shlex import quote
 
 from sloth.errors import KubernetesError
-from sloth.files.progress_timeout import run_while_writing
+from sloth.files.run_download_until_stalled import run_while_writing
 from sloth.manifests.source_pins import strip_url_credentials
-from sloth.model.program_output import quote_output
 from sloth.model.spec import AddonSpec
 from sloth.model.timeout_factor import stretched
-from sloth.model.user import PROCESS
+from sloth.model.user_interaction import PROCESS
+from sloth.model.withhold_program_output import quote_output
 
 _GIT_TIMEOUT = 300.0  # for each command
 _SHORT_COMMIT = re.compile(r"[0-9a-fA-F]{4,39}")

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import IPv4Network
 
-from sloth.mesh.clients import client_address, client_range
-from sloth.mesh.layout import layout_of
-from sloth.mesh.links import TRANSIT_NODES, Link, transit_pair, transit_range
-from sloth.model.cluster import Cluster
-from sloth.model.dns_cache import has_dns_cache
+from sloth.mesh.interface_name_and_paths import layout_of
+from sloth.mesh.linked_cluster_addressing import TRANSIT_NODES, Link, transit_pair, transit_range
+from sloth.mesh.wireguard_client_config import client_address, client_range
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.detect_node_local_dns import has_dns_cache
 from sloth.model.node import Node
-from sloth.node_setup.api_balancer import API_PORT
+from sloth.node_setup.local_api_load_balancer import API_PORT
 
 TABLE = "ip sloth_guests"
 GUARD = "ip sloth_guard"

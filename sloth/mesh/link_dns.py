@@ -9,8 +9,8 @@ from typing import Any
 
 import yaml
 
-from sloth.files.yaml_writer import format_editable_yaml
-from sloth.mesh.links import Link
+from sloth.files.go_safe_yaml_writer import format_editable_yaml
+from sloth.mesh.linked_cluster_addressing import Link
 from sloth.model.spec import ClusterSpec
 
 ZONE = "svc.clusterset.local"

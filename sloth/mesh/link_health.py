@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from sloth.mesh.links import Link
-from sloth.mesh.links_export import external_endpoint
-from sloth.mesh.node_facts import ConfiguredGuests
+from sloth.mesh.export_cluster_for_linking import external_endpoint
+from sloth.mesh.linked_cluster_addressing import Link
+from sloth.mesh.query_addresses_and_guests import ConfiguredGuests
 from sloth.mesh.routes import has_ip_version_for, host_of, is_private
 from sloth.model.linked_cluster import LinkedNode
 from sloth.model.node import Machine

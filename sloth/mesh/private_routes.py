@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from shlex import quote
 
+from sloth.mesh.render_wireguard_config import MeshView
 from sloth.mesh.routes import list_direct_endpoints, private_endpoint
-from sloth.mesh.wireguard import MeshView
-from sloth.model.facts import Facts
 from sloth.model.node import Node
-from sloth.model.step import Do
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do
 
 _ATTEMPTS = 20
 

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 
-from sloth.model.facts import Facts
 from sloth.model.node import EMPTY, Machine, Node
+from sloth.model.node_inspection_facts import Facts
 
 AUTO_RELAY_COUNT = 3  # that `auto` chooses
 _FIRST_PORT, _PORTS = 20000, 1 << 14

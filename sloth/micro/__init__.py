@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from sloth.micro.actions import Header as Header
     from sloth.micro.actions import Query as Query
     from sloth.micro.aggregation import optional as optional
-    from sloth.micro.client.breaker import Breaker as Breaker
+    from sloth.micro.client.circuit_breaker import Breaker as Breaker
     from sloth.micro.codecs import JSON as JSON
     from sloth.micro.codecs import MSGPACK as MSGPACK
     from sloth.micro.codecs import Codec as Codec

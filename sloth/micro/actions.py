@@ -14,13 +14,13 @@ import msgspec
 
 from sloth.micro.codecs import Codec, find_body_codec
 from sloth.micro.context import Context
+from sloth.micro.encode_and_parse_arguments import Parameter, ParameterLocation, read_parameters
 from sloth.micro.faults import PROBLEM_TYPE, Fault
 from sloth.micro.files import File, build_file_headers, parse_file_body
 from sloth.micro.forms import MULTIPART, Fields, encode_form, parse_form, parse_urlencoded
-from sloth.micro.parameters import Parameter, ParameterLocation, read_parameters
 from sloth.micro.provision import Recipe
 from sloth.micro.pydantic_models import find_alias_mismatches
-from sloth.micro.routes import Rules
+from sloth.micro.route_types_and_checks import Rules
 from sloth.micro.type_coercion import Coercer, create_coercer
 from sloth.micro.type_inspection import Mismatch, find_class, walk_type
 

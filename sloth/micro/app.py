@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from urllib.parse import parse_qs, quote
 
 from sloth.micro.actions import Action, Guard, ServiceLike
-from sloth.micro.asgi import ROUTE, Receive, Scope, Send, read_headers, respond
+from sloth.micro.asgi_types_and_helpers import ROUTE, Receive, Scope, Send, read_headers, respond
 from sloth.micro.blocking_handlers import find_threads, needs_thread
 from sloth.micro.codecs import negotiate_codec
 from sloth.micro.context import (
@@ -23,18 +23,18 @@ from sloth.micro.context import (
     read_timeout,
     remaining_seconds,
 )
-from sloth.micro.contract import build_mistakes_error, locate_class
-from sloth.micro.declaration_checks import check_attribute
 from sloth.micro.events import subscribe_all
 from sloth.micro.faults import Fault
 from sloth.micro.files import File
+from sloth.micro.find_ignored_declarations import check_attribute
+from sloth.micro.find_invalid_fields import create_fields_fault
 from sloth.micro.guard_results import list_service_guards, make_guards_fail_closed
-from sloth.micro.guards import build_rule_guards
 from sloth.micro.provision import open_provided_values
+from sloth.micro.read_and_validate_routes import build_mistakes_error, locate_class
 from sloth.micro.responses import Content, ErrorWriter, add_context_headers, encode_response
+from sloth.micro.route_access_guards import build_rule_guards
 from sloth.micro.router import Router
-from sloth.micro.streams import Stream
-from sloth.micro.validation import create_fields_fault
+from sloth.micro.websocket_stream_server import Stream
 
 T = TypeVar("T")
 BODY_SECONDS = 60

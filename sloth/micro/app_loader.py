@@ -13,12 +13,12 @@ from importlib import import_module
 from typing import Any
 
 from sloth.errors import ConfigError
-from sloth.micro.contract import build_mistakes_error, format_source, locate_class
 from sloth.micro.events import subscribed_events
-from sloth.micro.fastapi_routes import unwrap_middleware
+from sloth.micro.handler_signature_checks import read_signature
+from sloth.micro.inspect_framework_routing import unwrap_middleware
 from sloth.micro.openapi import Document, create_openapi
+from sloth.micro.read_and_validate_routes import build_mistakes_error, format_source, locate_class
 from sloth.micro.service import Service, to_service_name
-from sloth.micro.signature import read_signature
 
 DOCUMENT_PATHS = ("/openapi.json", "/api/openapi.json", "/schema/openapi.json")
 _PLAIN_NAMES = ("app", "application", "main", "asgi", "server")

@@ -10,7 +10,7 @@ import time
 
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.kube.kstatus import index_conditions
+from sloth.kube.object_readiness import index_conditions
 from sloth.kube.wire import Object
 
 

@@ -14,8 +14,8 @@ import traceback
 from pathlib import Path
 from types import FrameType
 
-from sloth.micro.contract import format_source
 from sloth.micro.loop_resources import resources
+from sloth.micro.read_and_validate_routes import format_source
 
 BLOCKED_SECONDS = 1.0
 REPEAT_SECONDS = 60  # for one place

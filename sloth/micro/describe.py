@@ -14,18 +14,18 @@ import msgspec
 
 from sloth.errors import ConfigError
 from sloth.micro.app_loader import DOCUMENT_PATHS, Target
-from sloth.micro.contract import build_mistakes_error
-from sloth.micro.events import check_events, list_handlers, subscribed_events
-from sloth.micro.fastapi_routes import review_fastapi_routes
-from sloth.micro.issuer import Issuer
-from sloth.micro.owned_prefixes import (
+from sloth.micro.claim_and_guard_path_prefixes import (
     EMPTY_DOCUMENT,
     claim_prefixes,
     lift_body_size_limit,
     list_unrouted_paths,
     may_have_hidden_openapi,
 )
-from sloth.micro.routes import Route, find_routes_missing_login, routes_from_openapi
+from sloth.micro.events import check_events, list_handlers, subscribed_events
+from sloth.micro.inspect_framework_routing import review_fastapi_routes
+from sloth.micro.issuer import Issuer
+from sloth.micro.read_and_validate_routes import build_mistakes_error
+from sloth.micro.route_types_and_checks import Route, find_routes_missing_login, routes_from_openapi
 
 
 def describe_service(text: str) -> dict[str, Any]:

@@ -19,14 +19,13 @@ from prometheus_client import Counter
 from sloth.micro.actions import ServiceLike
 from sloth.micro.blocking_handlers import call_listener
 from sloth.micro.brokers import Message, open_broker
-from sloth.micro.brokers.base import ATTEMPTS, ID_HEADER, Delivery, Failure, Subscription, consume
+from sloth.micro.brokers.broker_protocol import ATTEMPTS, ID_HEADER, Delivery, Failure, Subscription, consume
 from sloth.micro.brokers.memory import MemoryBroker
 from sloth.micro.codecs import JSON
 from sloth.micro.context import CONTEXT, Context, HeldEvent, current, forbid_retry, outgoing_headers
-from sloth.micro.contract import build_mistakes_error, format_source
-from sloth.micro.declaration_checks import check_default, check_type
 from sloth.micro.dropped_events import report_unsent
-from sloth.micro.event_names import (
+from sloth.micro.encode_and_parse_arguments import Parameter
+from sloth.micro.event_name_conflict_checks import (
     explain_lost_subclass,
     find_name_clash,
     find_publish_calls,
@@ -37,11 +36,12 @@ from sloth.micro.event_names import (
     list_possible_events,
 )
 from sloth.micro.faults import Fault
+from sloth.micro.find_ignored_declarations import check_default, check_type
+from sloth.micro.handler_signature_checks import check_handler_function, read_signature
 from sloth.micro.loop_resources import resources
 from sloth.micro.outbox import PUBLISHED, find_writer, list_outboxes
-from sloth.micro.parameters import Parameter
 from sloth.micro.provision import Recipe, read_provider_recipes
-from sloth.micro.signature import check_handler_function, read_signature
+from sloth.micro.read_and_validate_routes import build_mistakes_error, format_source
 from sloth.micro.tracing import inject, span
 from sloth.micro.type_inspection import find_class, walk_type
 from sloth.micro.unawaited_calls import detect_missing_await_with

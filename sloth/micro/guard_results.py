@@ -14,7 +14,7 @@ from typing import Any
 from sloth.micro.actions import Guard
 from sloth.micro.context import Context
 from sloth.micro.faults import Fault
-from sloth.micro.signature import read_signature
+from sloth.micro.handler_signature_checks import read_signature
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 

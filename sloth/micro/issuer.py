@@ -11,8 +11,8 @@ from typing import Any
 from joserfc import jws
 
 from sloth.micro.context import current
-from sloth.micro.gateway.tokens import sign_token
-from sloth.micro.routes import parse_duration
+from sloth.micro.gateway.jwt_keys_and_signing import sign_token
+from sloth.micro.route_types_and_checks import parse_duration
 from sloth.micro.service import Service
 from sloth.micro.token_settings import read_signing_key, read_token_settings
 

@@ -17,8 +17,8 @@ import msgspec
 from nats.aio.client import Client
 from nats.js.errors import NotFoundError
 
-from sloth.micro.brokers import stream_maintenance, streams
-from sloth.micro.brokers.base import ID_HEADER, Message
+from sloth.micro.brokers import jetstream_stream_setup, stream_maintenance
+from sloth.micro.brokers.broker_protocol import ID_HEADER, Message
 from sloth.micro.brokers.nats import NatsBroker
 from sloth.micro.brokers.nats_common import PREFIX
 from sloth.micro.brokers.stranded_subscriptions import is_stranded
@@ -90,7 +90,7 @@ async def _delete_subscription(client: Client, waiting: Waiting) -> None:
     # NATS 2.12 leaves the events of a deleted consumer on its disk, if that was over 100,000 behind.
     if waiting.count:
         await stream_maintenance.drop_events(client, waiting.subscription, before=datetime.now(UTC))
-    await client.jetstream().delete_consumer(streams.STREAM, waiting.subscription)
+    await client.jetstream().delete_consumer(jetstream_stream_setup.STREAM, waiting.subscription)
 
 
 async def _carry_out(client: Client, request: Request) -> Answer:
@@ -106,12 +106,14 @@ async def _carry_out(client: Client, request: Request) -> Answer:
     ranges = [(1, last)] if is_overview or request.everything else [(int(name), int(name)) for name in numbers]
     async for failed, message in _read_failed(client, ranges):
         if request.action == "retry":
-            if streams.build_consumer_name(failed.handler, failed.event) not in waiting:  # the stream would forget it at once
+            if (
+                jetstream_stream_setup.build_consumer_name(failed.handler, failed.event) not in waiting
+            ):  # the stream would forget it at once
                 answer.without_handler += 1
                 continue
-            await streams.store_event(client, failed.event, message)
+            await jetstream_stream_setup.store_event(client, failed.event, message)
         if request.action != "list":
-            await client.jetstream().delete_msg(streams.FAILED_STREAM, failed.number)
+            await client.jetstream().delete_msg(jetstream_stream_setup.FAILED_STREAM, failed.number)
         answer.failed_count += 1
         if request.with_data:
             failed.data = message.data.decode(errors="replace")
@@ -125,11 +127,11 @@ async def _carry_out(client: Client, request: Request) -> Answer:
 
 async def _list_waiting(client: Client) -> dict[str, Waiting]:
     found = {}
-    for consumer in await streams.list_consumers(client.jetstream()):
-        if not consumer.name.startswith(streams.LATE):
+    for consumer in await jetstream_stream_setup.list_consumers(client.jetstream()):
+        if not consumer.name.startswith(jetstream_stream_setup.LATE):
             event = (consumer.config.filter_subject or "").removeprefix(PREFIX)
             is_temporary = bool(consumer.config.inactive_threshold)
-            count, owner = streams.count_waiting(consumer), streams.read_owner(consumer)
+            count, owner = jetstream_stream_setup.count_waiting(consumer), jetstream_stream_setup.read_owner(consumer)
             found[consumer.name] = Waiting(consumer.name, event, count, is_temporary, owner, is_stranded(consumer))
     return found
 
@@ -138,7 +140,7 @@ async def _is_failed(client: Client, name: str) -> bool:
     if not (name.isdecimal() and 0 < int(name) < 2**63):
         return False
     try:
-        await client.jetstream().get_msg(streams.FAILED_STREAM, int(name))
+        await client.jetstream().get_msg(jetstream_stream_setup.FAILED_STREAM, int(name))
     except NotFoundError:
         return False
     return True
@@ -147,7 +149,7 @@ async def _is_failed(client: Client, name: str) -> bool:
 async def _count_failed(client: Client) -> tuple[int, int]:
     """Return how many there are, and the last number. An event that fails again gets a higher one."""
     try:
-        state = (await client.jetstream().stream_info(streams.FAILED_STREAM)).state
+        state = (await client.jetstream().stream_info(jetstream_stream_setup.FAILED_STREAM)).state
     except NotFoundError:
         return 0, 0
     return state.messages, state.last_seq
@@ -158,7 +160,9 @@ async def _read_failed(client: Client, ranges: list[tuple[int, int]]) -> AsyncIt
         number = first
         while number <= last:
             try:
-                stored = await client.jetstream().get_msg(streams.FAILED_STREAM, number, f"{streams.FAILED_PREFIX}>", next=True)
+                stored = await client.jetstream().get_msg(
+                    jetstream_stream_setup.FAILED_STREAM, number, f"{jetstream_stream_setup.FAILED_PREFIX}>", next=True
+                )
             except NotFoundError:
                 break
             number = stored.seq or number
@@ -171,12 +175,12 @@ async def _read_failed(client: Client, ranges: list[tuple[int, int]]) -> AsyncIt
 def _describe(number: int, subject: str, headers: dict[str, str]) -> Failed:
     return Failed(
         number=number,
-        event=subject.removeprefix(streams.FAILED_PREFIX),
+        event=subject.removeprefix(jetstream_stream_setup.FAILED_PREFIX),
         id=headers.get(ID_HEADER, ""),
-        handler=unquote(headers.get(streams.HANDLER_HEADER, "")),
-        reason=unquote(headers.get(streams.REASON_HEADER, "")),
-        attempts=int(headers.get(streams.ATTEMPTS_HEADER, 0)),
-        time=headers.get(streams.TIME_HEADER, ""),
+        handler=unquote(headers.get(jetstream_stream_setup.HANDLER_HEADER, "")),
+        reason=unquote(headers.get(jetstream_stream_setup.REASON_HEADER, "")),
+        attempts=int(headers.get(jetstream_stream_setup.ATTEMPTS_HEADER, 0)),
+        time=headers.get(jetstream_stream_setup.TIME_HEADER, ""),
     )
 
 

@@ -9,14 +9,14 @@ from typing import Any
 import msgspec
 
 from sloth.micro.actions import Action
-from sloth.micro.contract import read_error_type
+from sloth.micro.encode_and_parse_arguments import REQUIRED, Parameter
 from sloth.micro.faults import PROBLEM_TYPE, Fault, Problem
 from sloth.micro.files import File
 from sloth.micro.forms import MULTIPART, URLENCODED
+from sloth.micro.generate_json_schemas import Schemas
 from sloth.micro.guard_results import list_service_guards
-from sloth.micro.parameters import REQUIRED, Parameter
-from sloth.micro.routes import MAX_BYTES_EXTENSION, OPENAPI_EXTENSION
-from sloth.micro.schemas import Schemas
+from sloth.micro.read_and_validate_routes import read_error_type
+from sloth.micro.route_types_and_checks import MAX_BYTES_EXTENSION, OPENAPI_EXTENSION
 from sloth.micro.security_schemes import GUARDS_EXTENSION, Schemes, describe_guards, describe_security
 from sloth.micro.service import Service, find_custom_body_limit
 

@@ -18,7 +18,7 @@ from prometheus_client import Counter
 
 from sloth.kube.tasks import sleep
 from sloth.micro.brokers import Message, open_broker
-from sloth.micro.brokers.base import ID_HEADER
+from sloth.micro.brokers.broker_protocol import ID_HEADER
 from sloth.micro.context import CONTEXT, Context
 from sloth.micro.dropped_events import report_unsent
 from sloth.micro.faults import Fault

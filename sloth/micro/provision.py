@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 from sloth.micro.context import Context, HeldEvent
 from sloth.micro.dropped_events import report_unsent
 from sloth.micro.faults import Fault
-from sloth.micro.signature import check_unawaited_calls, read_signature
+from sloth.micro.handler_signature_checks import check_unawaited_calls, read_signature
 from sloth.micro.threads import RequestThread, is_blocking
 
 if TYPE_CHECKING:

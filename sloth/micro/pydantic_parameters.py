@@ -12,11 +12,11 @@ import msgspec
 
 from sloth.micro.actions import MARKERS
 from sloth.micro.codecs import Codec
-from sloth.micro.declaration_checks import check_default, check_metadata_item, list_annotated_metadata
-from sloth.micro.parameters import REQUIRED, UNREADABLE, Parameter, ParameterLocation
+from sloth.micro.encode_and_parse_arguments import REQUIRED, UNREADABLE, Parameter, ParameterLocation
+from sloth.micro.find_ignored_declarations import check_default, check_metadata_item, list_annotated_metadata
+from sloth.micro.find_invalid_fields import require_finite
 from sloth.micro.pydantic_models import InvalidModel, is_model, reveal_secrets
 from sloth.micro.type_inspection import Mismatch
-from sloth.micro.validation import require_finite
 
 _PACKAGES = ("pydantic", "pydantic_core", "pydantic_extra_types", "annotated_types")
 Schema = dict[str, Any]

@@ -6,12 +6,12 @@ import logging
 from typing import Any
 
 from sloth.micro.actions import Action, ServiceLike
-from sloth.micro.asgi import Headers, Scope, Send, respond_fault
+from sloth.micro.asgi_types_and_helpers import Headers, Scope, Send, respond_fault
 from sloth.micro.codecs import JSON, Codec
 from sloth.micro.context import PARTIAL_HEADER, Context, encode_header
-from sloth.micro.contract import read_error_type
 from sloth.micro.faults import PROBLEM_TYPE, Fault
 from sloth.micro.files import File, build_file_headers
+from sloth.micro.read_and_validate_routes import read_error_type
 from sloth.micro.type_coercion import create_coercer
 from sloth.micro.type_inspection import Mismatch
 

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from sloth.micro.login import BEARER, Login
-from sloth.micro.routes import Rules
+from sloth.micro.route_types_and_checks import Rules
 
 Schemes = dict[str, dict[str, str]]
 Security = list[dict[str, list[str]]]  # the ways to pass, each with its schemes and their scopes

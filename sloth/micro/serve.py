@@ -25,11 +25,11 @@ from granian.server.embed import Server
 from sloth.errors import ConfigError, SlothError
 from sloth.micro.app import App
 from sloth.micro.app_loader import Target
-from sloth.micro.app_wrapper import Host
-from sloth.micro.asgi import AsgiApp
+from sloth.micro.asgi_types_and_helpers import AsgiApp
 from sloth.micro.blocked_loop import watch_for_blocked_loop
-from sloth.micro.logs import start_logging
+from sloth.micro.json_log_formatter import start_logging
 from sloth.micro.preload import preload_libraries
+from sloth.micro.probes_and_metrics_wrapper import Host
 from sloth.micro.registries import register_replica
 from sloth.micro.startup_state import mark_as_starting
 from sloth.micro.tracing import start_tracing

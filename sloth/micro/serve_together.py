@@ -15,8 +15,8 @@ import uvloop
 
 from sloth.errors import SlothError
 from sloth.micro.app_loader import Target
-from sloth.micro.app_wrapper import Host
-from sloth.micro.logs import start_logging
+from sloth.micro.json_log_formatter import start_logging
+from sloth.micro.probes_and_metrics_wrapper import Host
 from sloth.micro.serve import serve
 from sloth.micro.tracing import start_tracing
 

@@ -10,10 +10,10 @@ import msgspec
 
 from sloth.micro.actions import Action, Guard
 from sloth.micro.codecs import CODECS, Codec
-from sloth.micro.contract import read_actions
 from sloth.micro.faults import Fault
 from sloth.micro.login import Login
-from sloth.micro.routes import ANY_SIZE, Route
+from sloth.micro.read_and_validate_routes import read_actions
+from sloth.micro.route_types_and_checks import ANY_SIZE, Route
 
 if TYPE_CHECKING:
     from sloth.micro.client.options import ClientOptions

@@ -8,7 +8,7 @@ from typing import Any
 
 from sloth.micro.app import App
 from sloth.micro.context import ACTING_AS, Caller
-from sloth.micro.local_services import SERVED
+from sloth.micro.find_in_process_service import SERVED
 from sloth.micro.service import Service
 
 

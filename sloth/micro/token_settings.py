@@ -8,10 +8,10 @@ from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
-from sloth.micro.asgi import VERIFIED_PEER
+from sloth.micro.asgi_types_and_helpers import VERIFIED_PEER
 from sloth.micro.context import Context
 from sloth.micro.faults import Fault
-from sloth.micro.gateway.tokens import create_key, public_jwks
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks
 
 VARIABLES = ("SLOTH_AUTH_JWKS", "SLOTH_AUTH_ISSUER", "SLOTH_AUTH_AUDIENCE", "SLOTH_AUTH_ROLES_CLAIM")
 KEY_VARIABLE = "SLOTH_AUTH_KEY"  # a private JWK, or its file

@@ -20,7 +20,7 @@ from joserfc.errors import ClaimError, ExpiredTokenError, JoseError
 from sloth.micro.context import ACTING_AS, Caller, Context
 from sloth.micro.faults import Fault
 from sloth.micro.login import BEARER, Login
-from sloth.micro.routes import SCOPE_CLAIMS
+from sloth.micro.route_types_and_checks import SCOPE_CLAIMS
 from sloth.micro.security_schemes import BEARER_SCHEME
 from sloth.micro.token_settings import VARIABLES, TokenSettings, read_token_settings
 

@@ -10,7 +10,7 @@ from functools import cache
 from typing import Any, Literal
 
 from sloth.micro.context import CONTEXT
-from sloth.model.tracing import is_tracing_requested
+from sloth.model.detect_tracing_enabled import is_tracing_requested
 
 _TRACEPARENT = re.compile(r"[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}")
 _NOTHING = nullcontext()

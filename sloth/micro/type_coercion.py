@@ -20,8 +20,8 @@ from msgspec import inspect as types
 
 from sloth.micro import pydantic_models
 from sloth.micro.bulk_type_check import VALUE_TESTS, BulkCheck, create_bulk_check, find_exact_class
+from sloth.micro.find_invalid_fields import NOT_FINITE, require_finite
 from sloth.micro.type_inspection import SCALARS, Mismatch, Record, find_class, find_scalar, list_union_members, strip_metadata
-from sloth.micro.validation import NOT_FINITE, require_finite
 
 Coercer = Callable[[Any], Any]  # raises Mismatch
 _ARRAYS = (list, tuple, set, frozenset)

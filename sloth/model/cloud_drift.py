@@ -6,9 +6,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from sloth.model.cloud import CloudPlan, Found, ServerPlan
-from sloth.model.cloud_api import CloudApi
-from sloth.model.dns_records import NamePlan
+from sloth.model.api_dns_record_types import NamePlan
+from sloth.model.cloud_plugin_types import CloudPlan, Found, ServerPlan
+from sloth.model.direct_cloud_api_protocol import CloudApi
 
 NOT_COMPARED = "not compared"  # the cause of a `keep` in a plan, for a part that could not be read
 ADDED = "added at the cloud"  # the cause for a resource that no stack contains

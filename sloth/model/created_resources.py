@@ -10,8 +10,8 @@ import hashlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from sloth.model.cloud import Found
-from sloth.model.record import Record
+from sloth.model.cloud_plugin_types import Found
+from sloth.model.saved_cluster_state import Record
 
 _KEY = "originals"
 _DIGITS = 12  # Azure's ids have 200 characters, and every revision of the record has the whole list

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 
-from sloth.model.author import MAINTENANCE
+from sloth.model.identify_change_author import MAINTENANCE
 
 DEFAULT_SECONDS = 600.0
 # Locks describe their holder in the words of `Owner.in_words`, also those of earlier releases.

@@ -6,8 +6,8 @@ import json
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 
-from sloth.model.maintenance import MAINTENANCE_VERB
-from sloth.model.record import Record
+from sloth.model.maintenance_settings import MAINTENANCE_VERB
+from sloth.model.saved_cluster_state import Record
 
 
 @dataclass(kw_only=True)

@@ -1,6 +1,6 @@
 """Tracks the changes that nodes missed while unreachable, in `NodeRecord.missed`.
 
-`sloth.phases.nodes.catch_up` applies them later.
+`sloth.phases.nodes.apply_missed_changes` applies them later.
 """
 
 from __future__ import annotations
@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 
-from sloth.model.facts import Facts
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.saved_cluster_state import Record
 
 # Keys of `missed`. Their values are empty, unless a comment says otherwise.
 RESTORE = "restore"  # of a worker; the value names the restore, for its rollback

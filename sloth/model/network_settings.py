@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any
 
-from sloth.model.kube_proxy import KubeProxySpec
+from sloth.model.kube_proxy_settings import KubeProxySpec
 from sloth.model.secret import Reference
 
 

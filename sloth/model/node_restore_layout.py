@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.model.step import Step
+from sloth.model.node_step_types import Step
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.text_formatting import make_printable
 
 

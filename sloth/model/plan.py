@@ -1,4 +1,4 @@
-"""Describes the difference between a spec and the state. A pure function in `sloth.phases.plan` calculates the difference."""
+"""Describes the difference between a spec and the state. A pure function in `sloth.phases.plan_node_changes` calculates the difference."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ class SavedPlan:
     build: str = ""  # digest of sloth's code: two commits can have the same version
     edits: Sequence[str] = ()  # paths at which the spec differs from the applied one
     overwritten: Mapping[str, str] = field(default_factory=dict)  # path -> keyed digest of the applied value that changes
-    unread_secrets: Mapping[str, UnreadSecret] = field(default_factory=dict)  # see sloth.manifests.plan_secrets
+    unread_secrets: Mapping[str, UnreadSecret] = field(default_factory=dict)  # see sloth.manifests.plan_with_unreadable_secrets
 
     @property
     def targets(self) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
-from sloth.model.volume import Redundancy
+from sloth.model.local_volume_types import Redundancy
 
 COPY_OF = "sloth.dev/copy-of"  # on PVCs and pods: the name of their group within the namespace
 INSTANCE_OF = "cnpg.io/cluster"  # on the copies of a database

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any
 
-from sloth.model.guessable_secrets import is_for_member, is_guessable, must_stay_unmasked, note_secret_read
+from sloth.model.mask_guessable_secrets import is_for_member, is_guessable, must_stay_unmasked, note_secret_read
 
 MASK = "***"
 _SHORTEST_MASKED = 6  # characters; masking shorter values would eat ordinary words

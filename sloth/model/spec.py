@@ -14,8 +14,8 @@ from sloth.model.addon_settings import IgnoreRule, SourceLogin
 from sloth.model.backup_settings import BackupHook as BackupHook  # noqa: PLC0414
 from sloth.model.backup_settings import BackupVolumesSpec as BackupVolumesSpec  # noqa: PLC0414
 from sloth.model.backup_settings import KeepSpec as KeepSpec  # noqa: PLC0414
-from sloth.model.host_setup import HostSetup
-from sloth.model.maintenance import MaintenanceSpec, NotifySpec
+from sloth.model.host_files_and_commands_spec import HostSetup
+from sloth.model.maintenance_settings import MaintenanceSpec, NotifySpec
 from sloth.model.network_settings import DnsSpec as DnsSpec  # noqa: PLC0414
 from sloth.model.network_settings import NetworkSpec as NetworkSpec  # noqa: PLC0414
 from sloth.model.network_settings import ProxySpec as ProxySpec  # noqa: PLC0414

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from sloth.model.facts import Facts
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.saved_cluster_state import Record
 
 # The server units of K3s and RKE2 are missing on purpose: their etcd member is removed with the Node, so they must join again.
 _REGISTERING_UNITS = ("kubelet", "k3s-agent", "rke2-agent")

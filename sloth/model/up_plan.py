@@ -1,6 +1,6 @@
 """Describes the changes that `sloth up` would make.
 
-`sloth.engine.plan_data` builds this plan, and converts the plan to and from JSON.
+`sloth.engine.build_and_serialize_plan` builds this plan, and converts the plan to and from JSON.
 """
 
 from __future__ import annotations
@@ -11,9 +11,9 @@ from dataclasses import dataclass, field
 from sloth.model.addon_plan import AddonPlan
 from sloth.model.cloud_drift import NOT_COMPARED
 from sloth.model.cost_estimate import Bill
-from sloth.model.outage import Outages
+from sloth.model.local_volume_types import Volume
 from sloth.model.plan import MachineChange
-from sloth.model.volume import Volume
+from sloth.model.predicted_outage_types import Outages
 
 
 @dataclass(frozen=True, kw_only=True)

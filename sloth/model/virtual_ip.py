@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Interface
 
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 
 INSTALLED = "vip.installed"
 UNKNOWN = "unknown"

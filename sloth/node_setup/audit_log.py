@@ -5,7 +5,7 @@ Flags: kubernetes.io, "Auditing", section "Log backend".
 
 from __future__ import annotations
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 
 AUDIT_FOLDER = "/var/log/kubernetes/audit"
 AUDIT_LOG = f"{AUDIT_FOLDER}/audit.log"

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from sloth.model.cloud import ANYWHERE
+from sloth.model.cloud_plugin_types import ANYWHERE
+from sloth.model.node_step_types import Do, Put, Step
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Do, Put, Step
 from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.systemd_unit import Unit
 

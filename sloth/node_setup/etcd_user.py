@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.model.step import Do
+from sloth.model.node_step_types import Do
 
 _COMMENT = "etcd user made by sloth"  # tells it from the host's own
 

@@ -8,13 +8,19 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from shlex import quote
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL, Node
-from sloth.model.step import Ask, Do, Retry, Script, Step, Wait, run_step, run_steps, script_from_steps
+from sloth.model.node_step_types import Ask, Do, Retry, Script, Step, Wait, run_step, run_steps, script_from_steps
 from sloth.model.timeout_factor import SHELL_FACTOR
-from sloth.node_setup.admin_access import WHY, Admin
-from sloth.node_setup.kubectl.watch import build_watch_condition
-from sloth.node_setup.node_settings import CONTROL_PLANE_TAINT, accepts_ordinary_pods, format_taint, get_node_labels, taints
+from sloth.node_setup.admin_kubectl_commands import WHY, Admin
+from sloth.node_setup.kubectl.watch_until_condition import build_watch_condition
+from sloth.node_setup.labels_taints_kubelet_config import (
+    CONTROL_PLANE_TAINT,
+    accepts_ordinary_pods,
+    format_taint,
+    get_node_labels,
+    taints,
+)
 from sloth.node_setup.restart_wait import wait_for_restarted_nodes
 
 # Kubernetes, "Create static Pods": a mirror pod is named after its manifest's pod and its node.

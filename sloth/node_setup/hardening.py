@@ -12,11 +12,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.errors import ConfigError, SlothError
-from sloth.files.yaml_writer import yaml_text
-from sloth.model.cluster import Cluster
-from sloth.model.hardening import CIS
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.hardening_levels import CIS
+from sloth.model.node_step_types import Put
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Put
 from sloth.node_setup.audit_log import AUDIT_FLAGS, AUDIT_FOLDER, AUDIT_POLICY
 from sloth.node_setup.file_templates import HOSTING
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Do, Step, Wait
+from sloth.model.node_step_types import Do, Step, Wait
 from sloth.node_setup.file_templates import merged
+from sloth.node_setup.labels_taints_kubelet_config import list_node_port_networks
 from sloth.node_setup.network_cleanup import build_kube_proxy_cleanup
 from sloth.node_setup.node_markers import read_mark
-from sloth.node_setup.node_settings import list_node_port_networks
 
 MARK = "kube-proxy"  # on nodes whose kube-proxy may have other settings than the default ones
 _SEEN = "/run/sloth/rules.services"  # with this file, files/pod-network.sh takes a missing table for a loss

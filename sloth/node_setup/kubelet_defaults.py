@@ -6,11 +6,11 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.host_requirements import EVICTION_PERCENT, LARGE_DISK, get_host_needs
 from sloth.model.node import Node
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec, Role
 
 # unattended-upgrades caps logind's delay at 30 s, and with a longer period the kubelet waits for nothing (kubernetes#102818).

@@ -6,9 +6,9 @@ and if the chain is exactly one that the node's programs create. The inventory r
 
 from __future__ import annotations
 
-from sloth.model.step import Do
+from sloth.model.node_step_types import Do
 from sloth.node_setup.file_templates import HOSTING
-from sloth.node_setup.migrations.early_filter import render_filter_removal
+from sloth.node_setup.migrations.remove_old_ebpf_filter import render_filter_removal
 
 # Those of the kubelet, of kube-proxy in the modes iptables and ipvs, and of kube-router's NetworkPolicies.
 _KUBERNETES = (

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.model.artifact import Artifact
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.match_affinity_and_taints import list_untolerated_taints
 from sloth.model.node import Node
-from sloth.model.node_selection import list_untolerated_taints
-from sloth.node_setup.node_settings import taints
+from sloth.model.node_binary_and_image_types import Artifact
+from sloth.node_setup.labels_taints_kubelet_config import taints
 
 
 def list_node_artifacts(node: Node, cluster: Cluster) -> tuple[Artifact, ...]:

@@ -6,8 +6,8 @@ a field was in the spec.
 
 from __future__ import annotations
 
-from sloth.model.facts import Facts
-from sloth.model.step import Do
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do
 
 _FOLDER = "/var/lib/sloth/stamps"
 

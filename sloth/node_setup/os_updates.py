@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Do, Put, Script, run_step
 from sloth.model.os_updates import Updates
-from sloth.model.step import Ask, Do, Put, Script, run_step
 from sloth.model.timeout_factor import SHELL_FACTOR
 from sloth.node_setup.file_templates import HOSTING
 

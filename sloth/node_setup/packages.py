@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from shlex import join, quote
 
-from sloth.model.step import Do
+from sloth.model.node_step_types import Do
 from sloth.node_setup.file_templates import HOSTING
-from sloth.node_setup.host_inventory import LIST
+from sloth.node_setup.track_and_undo_host_changes import LIST
 
 BEGUN = "/var/lib/sloth/packages.begun"  # names the packages of an installation until it is finished
 

@@ -5,17 +5,17 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.detect_nftables_bypass import BYPASS_TEST, may_bypass_nftables
 from sloth.model.node import Node
-from sloth.model.packet_filter import BYPASS_TEST, may_bypass_nftables
+from sloth.model.node_step_types import Do, Put, Step, Wait
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Do, Put, Step, Wait
 from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.hardening import private_mode
+from sloth.node_setup.install_pod_dns_relay import DNS_UNIT, pod_dns_steps
 from sloth.node_setup.kube_proxy import MARK as KUBE_PROXY_MARK
 from sloth.node_setup.kube_proxy import may_have_kube_proxy_table
 from sloth.node_setup.node_markers import write_mark
-from sloth.node_setup.pod_dns import DNS_UNIT, pod_dns_steps
 from sloth.node_setup.systemd_unit import Unit
 
 POD_NETWORK_UNITS = ("sloth-pod-network", DNS_UNIT)

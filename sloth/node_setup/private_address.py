@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.clouds.node_identity import find_cloud
+from sloth.clouds.track_machine_cloud_identity import find_cloud
 from sloth.errors import StepError
-from sloth.model.cloud import PrivateLink
-from sloth.model.facts import Facts
+from sloth.model.cloud_plugin_types import PrivateLink
 from sloth.model.node import Node
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Put, Script, run_step, run_steps
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Ask, Put, Script, run_step, run_steps
 from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.systemd_unit import Unit
 

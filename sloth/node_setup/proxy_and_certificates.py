@@ -12,9 +12,9 @@ from contextlib import suppress
 from ipaddress import IPv4Network
 
 from sloth.model.node import Node
+from sloth.model.node_step_types import Do, Put, Step
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Do, Put, Step
 from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.systemd_unit import Unit
 

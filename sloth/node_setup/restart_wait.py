@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from shlex import quote
 
-from sloth.model.step import Ask, Step
+from sloth.model.node_step_types import Ask, Step
 from sloth.model.timeout_factor import SHELL_FACTOR
 
 _SECONDS = 120

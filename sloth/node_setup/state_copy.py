@@ -15,11 +15,11 @@ from importlib.resources import files
 from shlex import quote
 from typing import Literal
 
-from sloth.model.step import Ask, Feed, Result
+from sloth.model.node_step_types import Ask, Feed, Result
 from sloth.model.text_formatting import make_printable
 from sloth.model.timeout_factor import stretched
-from sloth.node_setup.host_inventory import FOLDER as INVENTORY
 from sloth.node_setup.node_markers import mark_path
+from sloth.node_setup.track_and_undo_host_changes import FOLDER as INVENTORY
 
 FOLDER = "/var/lib/sloth/state-copy"
 STATE_FILE = "state"

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from shlex import quote
 
-from sloth.model.step import Do, Put, Step
+from sloth.model.node_step_types import Do, Put, Step
 from sloth.node_setup.file_templates import HOSTING, Texts
 
 

@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from shlex import quote
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Do, Put, Step, Wait
+from sloth.model.node_step_types import Do, Put, Step, Wait
 from sloth.node_setup.file_templates import HOSTING
 from sloth.node_setup.packages import install_packages
 from sloth.node_setup.systemd_unit import Unit

@@ -16,7 +16,7 @@ from functools import cache
 from pathlib import Path
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
-from sloth.contracts.aws_roles import assume_role, find_profile, read_aws_file, read_region
+from sloth.contracts.assume_aws_roles import assume_role, find_profile, read_aws_file, read_region
 from sloth.model.secret import Secret
 
 _PROFILE = "sloth-state"

@@ -20,7 +20,7 @@ from sloth.model.secret import Secret
 from sloth.model.timeout_factor import stretched
 from sloth.net.stream_chunks import split_into_parts
 from sloth.object_store import transfers
-from sloth.object_store.s3_client import NoAccessKey, S3Client, S3Error
+from sloth.object_store.boto3_fallback_client import NoAccessKey, S3Client, S3Error
 
 _IDLE_TIMEOUT = 60.0  # seconds without a byte
 _JOIN_TIMEOUT = 900.0  # while the store joins the parts

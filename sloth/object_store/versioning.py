@@ -7,9 +7,9 @@ import time
 from typing import Any
 
 from sloth.errors import StateError
+from sloth.object_store.boto3_fallback_client import NoAccessKey, S3Client, S3Error
 from sloth.object_store.object_version import Version
-from sloth.object_store.s3_client import NoAccessKey, S3Client, S3Error
-from sloth.object_store.url import StateUrl
+from sloth.object_store.parse_state_url import StateUrl
 
 _IDLE_TIMEOUT = 8  # seconds without a byte
 _PAUSES = (0.2, 1.0)  # seconds before further attempts

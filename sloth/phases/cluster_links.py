@@ -10,23 +10,23 @@ from typing import TYPE_CHECKING
 from sloth import registry
 from sloth.contracts.distribution import Distribution
 from sloth.errors import ConfigError, ManyErrors, SlothError
-from sloth.mesh import guests
-from sloth.mesh.clients import check_clients
+from sloth.mesh import client_and_link_setup_steps
 from sloth.mesh.link_dns import DNS_OBJECTS, ZONE, DnsObject, render_server_blocks
-from sloth.mesh.links import Link, check_links, list_active_links, read_linked_clusters
-from sloth.model.cluster import Cluster
+from sloth.mesh.linked_cluster_addressing import Link, check_links, list_active_links, read_linked_clusters
+from sloth.mesh.wireguard_client_config import check_clients
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.detect_nftables_bypass import KEEP_FILTER, list_limited_clients, may_bypass_nftables
 from sloth.model.linked_cluster import LinkedCluster
 from sloth.model.node import Machine, Node
-from sloth.model.packet_filter import KEEP_FILTER, list_limited_clients, may_bypass_nftables
-from sloth.model.phase import Each, PhaseRun, Say, SurveyMachines, UpdateRecord
+from sloth.model.node_step_types import Do, Step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun, Say, SurveyMachines, UpdateRecord
 from sloth.model.spec import ClusterSpec, LinkSpec
-from sloth.model.step import Do, Step, script_from_steps
-from sloth.node_setup.host_inventory import add_paths_to_inventory, list_written_paths
+from sloth.node_setup.track_and_undo_host_changes import add_paths_to_inventory, list_written_paths
 from sloth.phases.completion_marker import FOLDER, digest_steps, with_stamp
+from sloth.phases.find_control_plane_node import build_api_request, find_working_server
 from sloth.phases.find_machines import list_provider_names
-from sloth.phases.find_server import build_api_request, find_working_server
-from sloth.phases.mesh.link_check import warn_about_unroutable_pairs
-from sloth.phases.mesh.revoked_access import record_revoked_access
+from sloth.phases.mesh.check_linked_cluster_routes import warn_about_unroutable_pairs
+from sloth.phases.mesh.track_pending_revocations import record_revoked_access
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -87,14 +87,14 @@ class SetUpLinksAndClients:
         links, scripts = list_active_links(cluster.spec, cluster.record), {}
         for node in cluster.answering:
             fact = cluster.fact(node.name)
-            if files := guests.render_guest_files(node, cluster, links):
-                steps = guests.install_steps(files)
+            if files := client_and_link_setup_steps.render_guest_files(node, cluster, links):
+                steps = client_and_link_setup_steps.install_steps(files)
                 stopped = fact.get(f"stamp.{STAMP}") and fact.get("guests.applied") != "ok"
                 if stopped or not fact.stamped(STAMP, digest_steps(steps)):
                     scripts[node.name] = script_from_steps(_with_completion_marker(node, steps))
             elif fact.get(f"stamp.{STAMP}"):
                 scripts[node.name] = script_from_steps(
-                    [guests.removal_step(), Do(title=f"remove stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")]
+                    [client_and_link_setup_steps.removal_step(), Do(title=f"remove stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")]
                 )
         if scripts:
             yield Say(text=_describe_allowed_guests(cluster.spec, links))
@@ -129,7 +129,7 @@ def _with_completion_marker(node: Node, steps: list[Step]) -> list[Step]:
     """
     _, *rest = with_stamp(STAMP, steps, list_written_paths(steps))
     begin = Do(title=f"begin {STAMP}", run=f"mkdir -p -m 0700 {FOLDER} && echo unfinished >{FOLDER}/{STAMP}")
-    return [*add_paths_to_inventory(STAMP, node, [guests.FOLDER, *list_written_paths(steps)]), begin, *rest]
+    return [*add_paths_to_inventory(STAMP, node, [client_and_link_setup_steps.FOLDER, *list_written_paths(steps)]), begin, *rest]
 
 
 @dataclass(frozen=True)

@@ -15,9 +15,9 @@ from operator import attrgetter
 from shlex import quote
 from typing import Any
 
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import FLUSH, NO_ENV, Do, Put, Step
 from sloth.model.secret import Secret
-from sloth.model.step import FLUSH, NO_ENV, Do, Put, Step
 
 FOLDER = "/var/lib/sloth/stamps"
 _STAT = "stat -c '%n %s %Y %a %U:%G'"

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from sloth.errors import MachinesError
-from sloth.model.cluster import Cluster
-from sloth.model.phase import DestroyMachines, PhaseRun, Together, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import DestroyMachines, PhaseRun, Together, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.find_machines import list_provider_names
-from sloth.phases.machines.created_resources import record_created_resources
-from sloth.phases.mesh.tailnet import report_leftover_devices
+from sloth.phases.machines.record_pulumi_resources import record_created_resources
+from sloth.phases.mesh.join_or_leave_tailscale import report_leftover_devices
 
 
 @dataclass(frozen=True)

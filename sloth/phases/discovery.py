@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from sloth.model.phase import Phase
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
+from sloth.model.phase_and_request_types import Phase
+from sloth.phases.find_control_plane_node import FindServer
 from sloth.phases.find_machines import Survey
-from sloth.phases.find_server import FindServer
-from sloth.phases.inspect import Inspect
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.injected_tools import Tools
+from sloth.phases.log_in_and_rotate_host_keys import Connect
 
 
 def health_probe_phases(tools: Tools, more: str = "") -> list[Phase]:
     """List the phases of `status` and `health`. `more` is a shell script that prints additional facts."""
-    from sloth.phases.health_probe import HealthProbe
+    from sloth.phases.collect_health_data import HealthProbe
 
     return [Survey(), Connect(tools.login_for, rotate=False), HealthProbe(tools.distribution, more=more)]
 

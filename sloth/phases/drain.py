@@ -7,18 +7,18 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.addon_manager.longhorn.rebuilding import wait_for_replicas
+from sloth.addon_manager.longhorn.wait_for_replica_rebuild import wait_for_replicas
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, SlothError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Api, Each, PhaseRequest
+from sloth.model.overridable_refusal import Waiver
+from sloth.model.phase_and_request_types import Api, Each, PhaseRequest
 from sloth.model.text_formatting import format_short_list, pluralize
 from sloth.model.timeout_factor import stretched
-from sloth.model.waiver import Waiver
-from sloth.node_setup.kubectl.api import check_node_alive
-from sloth.phases.find_server import get_kubectl_command
-from sloth.phases.pod_security import warn_refused_workloads
+from sloth.node_setup.kubectl.api_and_node_readiness import check_node_alive
+from sloth.phases.find_control_plane_node import get_kubectl_command
+from sloth.phases.pod_security_warnings import warn_refused_workloads
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -152,7 +152,7 @@ def drain_nodes(nodes: Mapping[str, Rules], why: str, then: str, client: Client,
     node that could not be drained.
     """
     from sloth.kube.threads import outcomes
-    from sloth.phases.replicated_volumes import await_switchover
+    from sloth.phases.await_and_rebuild_volume_copies import await_switchover
 
     client.maintenance.wait_for_api(stretched(CONTROL_PLANE_SECONDS))
     raise_failures(
@@ -172,7 +172,7 @@ def drain_nodes(nodes: Mapping[str, Rules], why: str, then: str, client: Client,
 
 def refuse_container_file_loss(name: str, how: Rules, client: Client) -> None:
     """Refuse a drain that would delete files in an application's VOLUME which no PVC keeps. Raises SlothError."""
-    from sloth.applications.deploy_losses import list_pods_losing_files
+    from sloth.applications.predict_downtime_and_data_loss import list_pods_losing_files
     from sloth.kube.resource import format_object_key
 
     if how.dead:
@@ -191,7 +191,7 @@ def refuse_container_file_loss(name: str, how: Rules, client: Client) -> None:
 
 def _wait_for_storage(nodes: Mapping[str, Rules], then: str, client: Client, say: Callable[[str], None]) -> None:
     """Wait until replicated volumes have all their copies. Dead nodes are skipped, because they have no copy to lose."""
-    from sloth.phases.replicated_volumes import wait_before_drain
+    from sloth.phases.await_and_rebuild_volume_copies import wait_before_drain
 
     living = {name: how.seconds for name, how in nodes.items() if not how.dead}
     if not living:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Machine, Node
-from sloth.model.phase import PhaseRun, SurveyMachines, Together
+from sloth.model.phase_and_request_types import PhaseRun, SurveyMachines, Together
 from sloth.phases.hosts.uninstall import recall_only_server
 from sloth.phases.machines.create import build_node
 

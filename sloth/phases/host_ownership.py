@@ -9,13 +9,13 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network
 
 from sloth.errors import HostTakenError, SlothError, StepError
-from sloth.mesh.layout import SHARED, layout_of
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.mesh.interface_name_and_paths import SHARED, layout_of
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_inspection_facts import Facts
 from sloth.node_setup.file_templates import HOSTING
-from sloth.node_setup.host_inventory import HAS_CONTAINERD, UNINSTALL, format_owner_line
 from sloth.node_setup.pod_network import CONF_DIR, get_cni_config_path
+from sloth.node_setup.track_and_undo_host_changes import HAS_CONTAINERD, UNINSTALL, format_owner_line
 
 # Maps each kind of conflict to a description and to advice.
 _CONFLICT_TEXTS = {

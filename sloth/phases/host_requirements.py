@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.certificates.clocks import check_clock
+from sloth.certificates.check_node_clocks import check_clock
 from sloth.errors import ConnectError, SlothError, StepError
 from sloth.model.architecture import ARCHITECTURES
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.detect_nftables_bypass import OWN_POLICIES, may_bypass_nftables
 from sloth.model.host_requirements import MIN_FREE_DISK, OLDEST_SYSTEMS, SUPPORTED_SYSTEMS, HostNeeds
 from sloth.model.node import Node
-from sloth.model.packet_filter import OWN_POLICIES, may_bypass_nftables
-from sloth.node_setup.pod_dns import RELAY_PORT
+from sloth.model.node_inspection_facts import Facts
+from sloth.node_setup.install_pod_dns_relay import RELAY_PORT
 
 # TCP ports that Kubernetes listens on (kubernetes.io, "Ports and Protocols"), and those of the API balancer and the DNS relay.
 _COMMON_PORTS = (6444, RELAY_PORT, 10248, 10249, 10250, 10256)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.phases.unreachable import raise_unreachable_errors
 
 _CUT_OFF = "a node that misses the change is cut off from the mesh"

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from shlex import quote
 
 from sloth.errors import InternalError, SlothError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Result, Script, run_step
+from sloth.model.node_step_types import Do, Result, Script, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRun
 
 _END = re.compile(r"\n?sloth-exit (\d+)\Z")
 

@@ -12,18 +12,18 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from sloth import registry
+from sloth.backup.query_node_volumes import list_kept_volumes
 from sloth.backup.state_entries import get_unfinished_restore
 from sloth.backup.state_entries import is_unchecked_import as is_unchecked_import  # noqa: PLC0414
-from sloth.backup.volumes import list_kept_volumes
-from sloth.certificates.distribution_capabilities import SealsTokenKeys
+from sloth.certificates.distribution_protocols import SealsTokenKeys
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError
-from sloth.model.command_needs import Gate, UnfinishedWork
+from sloth.model.command_preconditions import Gate, UnfinishedWork
 from sloth.model.lost_node_hints import REFRESH, TRUST_IMPORT
-from sloth.model.record import Record
+from sloth.model.overridable_refusal import Waiver
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.model.volume_status import WaitingCopy
-from sloth.model.waiver import Waiver
-from sloth.phases.plan import plan_node_changes
+from sloth.model.volume_data_location import WaitingCopy
+from sloth.phases.plan_node_changes import plan_node_changes
 
 
 @dataclass(frozen=True)

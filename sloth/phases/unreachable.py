@@ -11,13 +11,13 @@ from typing import Any, NoReturn
 
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import ConnectError, MachinesError, ManyErrors, SlothError, flat, is_silence, raise_all
+from sloth.etcd.member_and_snapshot_steps import query_members
 from sloth.etcd.quorum import Tally, count_voters
-from sloth.etcd.steps import query_members
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.missed_changes import is_excluded_from_mesh
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun
-from sloth.model.step import Script
+from sloth.model.node_step_types import Script
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun
 
 NEW_SETTINGS = "the restart of the control plane with new settings"
 NEW_VIRTUAL_IP = "the change of the virtual IP"

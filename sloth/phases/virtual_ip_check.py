@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from sloth.addon_manager.address_pool import describe_off_network_ranges
+from sloth.addon_manager.validate_metallb_addresses import describe_off_network_ranges
 from sloth.errors import ConfigError, raise_all
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import PhaseRun, Say
+from sloth.model.phase_and_request_types import PhaseRun, Say
 from sloth.model.virtual_ip import UNKNOWN, VirtualIpFacts
 
 _FIELD = "spec.kubernetes.api.virtualIP"

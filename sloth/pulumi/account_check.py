@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import CredentialsError
-from sloth.model.ownership import get_resource_key
+from sloth.model.cloud_resource_ownership import get_resource_key
 from sloth.model.spec import ClusterSpec
-from sloth.pulumi.inventory import Inventory
+from sloth.pulumi.gather_ownership_evidence import Inventory
 
 ALL_IS_GONE = "SLOTH_ALL_IS_GONE"  # set by a user who knows that the machines were deleted by other hands
 

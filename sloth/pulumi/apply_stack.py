@@ -12,23 +12,23 @@ from functools import partial
 
 from sloth.errors import MachinesError, StateError
 from sloth.model.cloud_drift import LiveStack
-from sloth.model.event import Event
+from sloth.model.cloud_resource_ownership import describe_resource, matches_declared_resource
 from sloth.model.lost_node_hints import REPLACING_DELETES
-from sloth.model.ownership import describe_resource, matches_declared_resource
+from sloth.model.progress_event_types import Event
 from sloth.pulumi import success_marker, undo_drift
-from sloth.pulumi.cloud_reader import PulumiReader
-from sloth.pulumi.compare_stack import Comparison, compare_stack_with_cloud, warn_about_drift
-from sloth.pulumi.drift import changed_properties
-from sloth.pulumi.events import UNKNOWN, Change, Report
-from sloth.pulumi.external_additions import get_live_resources
+from sloth.pulumi.build_stack_program import Answers, Ids
+from sloth.pulumi.compare_stack_with_cloud import Comparison, compare_stack_with_cloud, warn_about_drift
+from sloth.pulumi.decide_which_drift_to_undo import changed_properties
+from sloth.pulumi.find_externally_added_resources import get_live_resources
+from sloth.pulumi.find_resources_only_in_state import find_moved_volumes
 from sloth.pulumi.preserve_external_values import preserve_kept_values
-from sloth.pulumi.program import Answers, Ids
-from sloth.pulumi.sizes import grow_system_disks
-from sloth.pulumi.ssh_key import compare_for_plan, delete_retired_key, refuse_foreign_key
+from sloth.pulumi.read_resources_outside_stacks import PulumiReader
+from sloth.pulumi.read_sizes_and_prevent_shrinking import grow_system_disks
+from sloth.pulumi.replace_rotated_ssh_key import compare_for_plan, delete_retired_key, refuse_foreign_key
 from sloth.pulumi.stack import Program, PulumiStack
-from sloth.pulumi.stack_task import Task, find_owner_node
+from sloth.pulumi.stack_with_plan import Task, find_owner_node
 from sloth.pulumi.success_marker import Note
-from sloth.pulumi.unlisted_resources import find_moved_volumes
+from sloth.pulumi.translate_progress_events import UNKNOWN, Change, Report
 
 __all__ = [
     "SplittableText",

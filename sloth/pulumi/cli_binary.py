@@ -11,7 +11,7 @@ from pathlib import Path
 
 from sloth.errors import MachinesError
 from sloth.model.architecture import AMD64, get_local_platform
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 
 VERSION = "v3.259.0"  # the newest whose Go module can be had; the SDK in requirements/ drives it (docs/decisions/0012)
 _OLDEST = (3, 259)  # from here on what is imported can be sealed (pulumi/pulumi#23984, `inputs` in import files)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
-from sloth.contracts.null_collections import fill_null_collections
+from sloth.contracts.patch_pulumi_null_results import fill_null_collections
 from sloth.pulumi.stack import SCRATCH, PulumiStack
 from sloth.pulumi.workspace import Engine
 

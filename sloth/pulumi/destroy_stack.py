@@ -7,8 +7,8 @@ from contextlib import suppress
 
 from sloth.errors import ConfigError, MachinesError
 from sloth.pulumi.error_translation import classify_error_text
-from sloth.pulumi.events import get_logical_name
 from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.translate_progress_events import get_logical_name
 
 
 def destroy_remaining(stack: PulumiStack, only: Collection[str] | None = None) -> None:

@@ -10,15 +10,15 @@ import json
 from pathlib import Path
 
 from sloth.files.atomic_write import replace_file
-from sloth.files.folders import private
-from sloth.model.event import Event
+from sloth.files.directory_helpers import private
+from sloth.model.progress_event_types import Event
 from sloth.model.text_formatting import format_short_list
-from sloth.pulumi.events import Report
-from sloth.pulumi.external_additions import ExternalAdditions
+from sloth.pulumi.find_externally_added_resources import ExternalAdditions
 from sloth.pulumi.preserve_external_values import KeptByName
 from sloth.pulumi.property_ownership import Kept
 from sloth.pulumi.stack import PulumiStack
-from sloth.pulumi.stack_task import Task
+from sloth.pulumi.stack_with_plan import Task
+from sloth.pulumi.translate_progress_events import Report
 
 
 def report_newly_kept(stack: PulumiStack, cloud: str, kept: KeptByName, added: ExternalAdditions, *, remember: bool) -> None:

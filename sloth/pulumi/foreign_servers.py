@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.contracts.cloud import Cloud
-from sloth.model.cloud import Found
-from sloth.model.ownership import get_resource_key
-from sloth.pulumi.cloud_reader import PulumiReader
-from sloth.pulumi.protections import refuse_after_failed_check
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.cloud_plugin_types import Found
+from sloth.model.cloud_resource_ownership import get_resource_key
+from sloth.pulumi.find_deletion_protections import refuse_after_failed_check
+from sloth.pulumi.read_resources_outside_stacks import PulumiReader
 from sloth.pulumi.workspace import Engine
 
 

@@ -20,12 +20,12 @@ from typing import IO, Any
 import grpc
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
-from sloth.model.cloud_api import DirectResource
-from sloth.pulumi.direct_resource_calls import CALLS
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.direct_cloud_api_protocol import DirectResource
+from sloth.pulumi.cloud_api_client import PluginApi
 from sloth.pulumi.loopback_auth import is_caller_current_user
-from sloth.pulumi.plugin_api import PluginApi
-from sloth.pulumi.plugin_proxy import ATTACHED, BEHIND, CLOUD, PLUGIN
+from sloth.pulumi.prepare_plugin_proxy import ATTACHED, BEHIND, CLOUD, PLUGIN
+from sloth.pulumi.translate_grpc_resource_calls import CALLS
 
 _THREADS = 128  # more than the engine's parallel operations, so that a cancellation gets through
 _POLL_SECONDS = 0.2  # seconds between checks whether the engine and the plugin still run

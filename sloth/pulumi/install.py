@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
-from sloth.artifacts.local_program import MIRROR, fetch_program, ignore_event, install_program
+from sloth.artifacts.install_local_programs import MIRROR, fetch_program, ignore_event, install_program
 from sloth.artifacts.lock_file import share_pin
 from sloth.artifacts.mirror_layout import Variant
 from sloth.artifacts.tls_proxy_errors import is_tls_or_proxy_error
-from sloth.contracts.cloud import Sdk
+from sloth.contracts.cloud_plugin_base import Sdk
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
-from sloth.files.folders import private
-from sloth.files.paths import cache_dir, data_dir
+from sloth.files.data_and_cache_directories import cache_dir, data_dir
+from sloth.files.directory_helpers import private
 from sloth.model.architecture import get_local_platform
 from sloth.pulumi import cli_binary, plugins
 

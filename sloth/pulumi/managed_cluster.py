@@ -1,4 +1,4 @@
-"""Manages a cloud's managed Kubernetes cluster with one Pulumi stack, implementing `sloth.contracts.managed.Service`.
+"""Manages a cloud's managed Kubernetes cluster with one Pulumi stack, implementing `sloth.contracts.managed_service_plugin_base.Service`.
 
 Every plan and change refreshes the state first, because managed clusters change by themselves and have few resources.
 """
@@ -12,38 +12,38 @@ from functools import cached_property, partial
 from typing import TypeVar
 
 from sloth.clouds.capacity_refusals import NoCapacity
-from sloth.contracts.cloud import Cloud
-from sloth.contracts.managed import Managed
-from sloth.engine.stop import Stop
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.contracts.managed_service_plugin_base import Managed
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import MachinesError
-from sloth.model.cloud import Catalogue, Found, PriceList, Wanted
 from sloth.model.cloud_drift import Addition
-from sloth.model.event import Event
+from sloth.model.cloud_plugin_types import Catalogue, Found, PriceList, Wanted
+from sloth.model.cloud_resource_ownership import Deletion, Owners, describe_resource
 from sloth.model.lost_node_hints import REPLACING_DELETES
-from sloth.model.managed import POOL, ManagedPlan, Seen
-from sloth.model.ownership import Deletion, Owners, describe_resource
+from sloth.model.managed_cluster_types import POOL, ManagedPlan, Seen
 from sloth.model.plan import MachineChange
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.pulumi import success_marker
-from sloth.pulumi.allow_address import apply_allow_changes
+from sloth.pulumi.allow_address_in_firewalls import apply_allow_changes
 from sloth.pulumi.apply_stack import describe_change, find_tagless_resources
-from sloth.pulumi.capacity_cleanup import delete_created_resources, lacks_capacity
+from sloth.pulumi.build_stack_program import Adjustments, Ids, build_program_from_function
+from sloth.pulumi.check_existing_network import check_existing_network
+from sloth.pulumi.clean_up_after_no_capacity import delete_created_resources, lacks_capacity
 from sloth.pulumi.cloud_queries import query_cloud
-from sloth.pulumi.compare_refreshed import compare_refreshed_stack
-from sloth.pulumi.events import Change, Report, get_logical_name
-from sloth.pulumi.existing_network import check_existing_network
-from sloth.pulumi.external_additions import ExternalAdditions, find_added_attachments
+from sloth.pulumi.compare_self_refreshing_stack import compare_refreshed_stack
 from sloth.pulumi.external_change_notices import report_newly_kept
-from sloth.pulumi.inventory import Inventory
+from sloth.pulumi.find_deletion_protections import find_protected_resources
+from sloth.pulumi.find_externally_added_resources import ExternalAdditions, find_added_attachments
+from sloth.pulumi.gather_ownership_evidence import Inventory
 from sloth.pulumi.plan_rows import describe_resource_kind
 from sloth.pulumi.preserve_external_values import preserve_kept_values
-from sloth.pulumi.program import Adjustments, Ids, build_program_from_function
-from sloth.pulumi.protections import find_protected_resources
 from sloth.pulumi.retry import retry_while_busy
 from sloth.pulumi.stack import Program, PulumiStack
-from sloth.pulumi.supervise import STOP_TIMEOUT, run_supervised
+from sloth.pulumi.supervise_parallel_stacks import STOP_TIMEOUT, run_supervised
 from sloth.pulumi.teardown import delete_by_import
+from sloth.pulumi.translate_progress_events import Change, Report, get_logical_name
 from sloth.pulumi.unrecorded_firewall_rules import find_unrecorded_rules
 from sloth.pulumi.workspace import Engine
 

@@ -6,21 +6,21 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from sloth.clouds.capacity_refusals import Choice, refused_choices
-from sloth.clouds.images import Images, describe_withdrawn
-from sloth.clouds.placement import PlacementHistory, catalogue_request, choose_placements, pool_of
-from sloth.clouds.pool_matching import Placement, PoolRequest
-from sloth.contracts.cloud import Cloud
+from sloth.clouds.choose_node_image import Images, describe_withdrawn
+from sloth.clouds.choose_size_location_image import PlacementHistory, catalogue_request, choose_placements, pool_of
+from sloth.clouds.match_pool_to_catalogue import Placement, PoolRequest
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import ConfigError, MachinesError
-from sloth.model.cloud import EMPTY, Catalogue, Found
+from sloth.model.cloud_plugin_types import EMPTY, Catalogue, Found
 from sloth.model.disk_sizes import GROWING, SYSTEM_DISK, MeasuredSizes, list_disks, with_disk_size, with_pending_growth
-from sloth.model.event import Event
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.pulumi import stack_layout
-from sloth.pulumi.capacity_cleanup import select_placements_with_volumes
+from sloth.pulumi import assign_servers_to_stacks
+from sloth.pulumi.clean_up_after_no_capacity import select_placements_with_volumes
 from sloth.pulumi.cloud_queries import query_cloud
-from sloth.pulumi.cloud_reader import PulumiReader
-from sloth.pulumi.sizes import map_disks_to_resources, measure_node, read_servers_and_volumes
+from sloth.pulumi.read_resources_outside_stacks import PulumiReader
+from sloth.pulumi.read_sizes_and_prevent_shrinking import map_disks_to_resources, measure_node, read_servers_and_volumes
 from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.workspace import Engine
 
@@ -60,11 +60,13 @@ def place_nodes(
     chosen = {name: images.mark_withdrawn(placement) for name, placement in chosen.items()}
     for text in describe_withdrawn(chosen.values()):
         engine.emit(Event(kind="warning", title=f"{cloud.name}: {text}"))
-    details = {name: stack_layout.build_placement_settings(images.spec, pool_of(name)) for name in chosen}
+    details = {name: assign_servers_to_stacks.build_placement_settings(images.spec, pool_of(name)) for name in chosen}
     roles = {name: str(details[name]["role"]) for name in chosen}
     # A node never changes its stack: the one that it left would delete its volumes.
     stacks = {name: placement.get("stack", 0) for name, placement in earlier.items()}
-    stacks |= stack_layout.assign_stacks([name for name in chosen if name not in earlier], roles, {**recorded, **known})
+    stacks |= assign_servers_to_stacks.assign_stacks(
+        [name for name in chosen if name not in earlier], roles, {**recorded, **known}
+    )
     placements = {name: {**chosen[name], **details[name], "stack": stacks[name]} for name in chosen}
     return {name: _with_existing_volume_sizes(placement, bound.get(name, {})) for name, placement in placements.items()}
 
@@ -98,7 +100,9 @@ def measure_nodes(
 
     Raises MachinesError.
     """
-    stacks = {stack_layout.stack_name(cloud.name, int(placement.get("stack", 0))) for placement in placements.values()}
+    stacks = {
+        assign_servers_to_stacks.stack_name(cloud.name, int(placement.get("stack", 0))) for placement in placements.values()
+    }
     state = [resource for name in sorted(stacks) for resource in PulumiStack(engine, name).resources()]
     parts = [part for name, placement in placements.items() for part in map_disks_to_resources(name, placement).values()]
     live = read_servers_and_volumes(parts, state, found, spec.name, PulumiReader(cloud, engine))

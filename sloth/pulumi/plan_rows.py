@@ -8,10 +8,10 @@ from typing import Any
 from sloth.model.cloud_drift import ADDED
 from sloth.model.disk_sizes import GROWING, describe_disk, is_disk_growth_requested, list_disks
 from sloth.model.plan import Action, MachineChange
-from sloth.pulumi.events import Change
 from sloth.pulumi.node_placement import describe_placement
-from sloth.pulumi.sizes import map_disks_to_resources
-from sloth.pulumi.stack_task import find_owner_node
+from sloth.pulumi.read_sizes_and_prevent_shrinking import map_disks_to_resources
+from sloth.pulumi.stack_with_plan import find_owner_node
+from sloth.pulumi.translate_progress_events import Change
 
 
 def to_plan_row(

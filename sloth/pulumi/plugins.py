@@ -12,12 +12,12 @@ import os
 import shutil
 from pathlib import Path
 
-from sloth.contracts.cloud import Sdk
+from sloth.contracts.cloud_plugin_base import Sdk
 from sloth.errors import ConfigError, MachinesError
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 from sloth.install_hints import suggest_extra_install
 from sloth.model.architecture import get_local_platform
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 
 _GITHUB = "github://api.github.com/"  # how SDKs write a download server that is a project's releases
 

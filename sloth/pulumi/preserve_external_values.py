@@ -17,10 +17,10 @@ from typing import Any
 
 from sloth.errors import SlothError
 from sloth.model.cloud_drift import Marks
-from sloth.pulumi.drift import changed_properties, drifted_properties, find_imported_additions
-from sloth.pulumi.events import Report, contains_secret, get_logical_name
+from sloth.pulumi.decide_which_drift_to_undo import changed_properties, drifted_properties, find_imported_additions
 from sloth.pulumi.property_ownership import Kept, Path, parse_document, remove_kept_from_inputs, serialize_document
 from sloth.pulumi.stack import PulumiStack, to_camel_case
+from sloth.pulumi.translate_progress_events import Report, contains_secret, get_logical_name
 
 KeptByName = Mapping[str, Sequence[Kept]]
 # A receipt poses as an ignored property: that list is the only free text which the engine stores in one write with the inputs.

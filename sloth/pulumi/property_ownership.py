@@ -16,8 +16,8 @@ from typing import Any
 import yaml
 
 from sloth.model.cloud_drift import EntryTest, Marks, Merge
-from sloth.model.versions import parse_version_numbers
-from sloth.pulumi.events import SECRET_KEY, ResourceReading, contains_secret
+from sloth.model.kubernetes_version_rules import parse_version_numbers
+from sloth.pulumi.translate_progress_events import SECRET_KEY, ResourceReading, contains_secret
 
 Path = tuple[str, ...]
 DERIVED_TAGS = frozenset({"tagsAll", "allTags", "effectiveLabels", "pulumiLabels"})  # plugins compute these from tags

@@ -6,9 +6,9 @@ from collections import Counter
 from collections.abc import Callable
 from typing import TypeVar
 
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import MachinesError
-from sloth.model.event import Activity, Event
+from sloth.model.progress_event_types import Activity, Event
 from sloth.pulumi.workspace import Engine
 
 T = TypeVar("T")

@@ -13,18 +13,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from sloth import tracing
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesError, StateError
-from sloth.files.folders import private
-from sloth.model.cloud import EMPTY
-from sloth.pulumi.config_errors import preserve_config_error
+from sloth.files.directory_helpers import private
+from sloth.model.cloud_plugin_types import EMPTY
 from sloth.pulumi.error_translation import is_missing_resource_error, translate_failure
-from sloth.pulumi.events import SECRET_KEY, Progress, Report, get_logical_name
 from sloth.pulumi.grpc_unix_sockets import use_private_unix_sockets
-from sloth.pulumi.lock_holders import LockHolders
 from sloth.pulumi.plugins import version
-from sloth.pulumi.sdk_cleanup import SdkWarningFilter, ignore_log_errors
+from sloth.pulumi.preserve_config_errors import preserve_config_error
+from sloth.pulumi.silence_failed_program_leftovers import SdkWarningFilter, ignore_log_errors
 from sloth.pulumi.tracing_spans import ResourceSpans
+from sloth.pulumi.translate_progress_events import SECRET_KEY, Progress, Report, get_logical_name
+from sloth.pulumi.wait_for_stack_lock import LockHolders
 from sloth.pulumi.workspace import Engine, open_stack, prepare_work_directory
 
 if TYPE_CHECKING:

@@ -13,9 +13,9 @@ from dataclasses import asdict, dataclass, field, is_dataclass
 from pathlib import Path
 
 from sloth.files.atomic_write import replace_file
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 from sloth.files.path_exists import is_dir
-from sloth.model.cloud import CloudPlan, ServerPlan
+from sloth.model.cloud_plugin_types import CloudPlan, ServerPlan
 
 # User data and image count only when a server is made. The comparison with the cloud shows a change of the kept address.
 _CREATION_ONLY_FIELDS = ("user_data", "image", "address")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from sloth.errors import StateError
-from sloth.model.ownership import Owners, describe_resource
+from sloth.model.cloud_resource_ownership import Owners, describe_resource
 
 
 def refuse_taken_names(cloud: str, cluster: str, owners: Owners, new: Collection[str]) -> None:

@@ -6,19 +6,25 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from sloth.contracts.cloud import Cloud
-from sloth.engine.stop import Stop
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import MachinesError
-from sloth.model.cloud import EMPTY, Found
-from sloth.model.event import Event
-from sloth.model.ownership import Owners, describe_obstacles, describe_resource, describe_resources_in_use, get_resource_key
+from sloth.model.cloud_plugin_types import EMPTY, Found
+from sloth.model.cloud_resource_ownership import (
+    Owners,
+    describe_obstacles,
+    describe_resource,
+    describe_resources_in_use,
+    get_resource_key,
+)
+from sloth.model.progress_event_types import Event
 from sloth.pulumi import success_marker
+from sloth.pulumi.delete_untracked_resources import import_and_destroy
 from sloth.pulumi.destroy_stack import destroy_remaining
-from sloth.pulumi.import_delete import import_and_destroy
-from sloth.pulumi.inventory import Inventory, build_import_ids
+from sloth.pulumi.gather_ownership_evidence import Inventory, build_import_ids
 from sloth.pulumi.retry import retry_while_busy
 from sloth.pulumi.stack import PulumiStack
-from sloth.pulumi.supervise import run_supervised
+from sloth.pulumi.supervise_parallel_stacks import run_supervised
 from sloth.pulumi.unrecorded_firewall_rules import find_unrecorded_rules
 from sloth.pulumi.workspace import Engine
 

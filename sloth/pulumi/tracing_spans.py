@@ -7,7 +7,7 @@ from contextvars import copy_context
 from typing import Any
 
 from sloth import tracing
-from sloth.pulumi.events import get_logical_name
+from sloth.pulumi.translate_progress_events import get_logical_name
 
 _UNCHANGED = ("same", "read", "refresh")
 

@@ -9,16 +9,16 @@ from typing import Any
 
 from sloth.errors import MachinesError
 from sloth.model.cloud_drift import AddedRule
-from sloth.model.event import Event
 from sloth.model.lost_node_hints import REPLACING_DELETES
-from sloth.pulumi.compare_stack import Comparison
-from sloth.pulumi.drift import StateUpdate, drifted_properties
-from sloth.pulumi.events import get_logical_name
-from sloth.pulumi.import_delete import import_and_destroy
+from sloth.model.progress_event_types import Event
+from sloth.pulumi.compare_stack_with_cloud import Comparison
+from sloth.pulumi.decide_which_drift_to_undo import StateUpdate, drifted_properties
+from sloth.pulumi.delete_untracked_resources import import_and_destroy
 from sloth.pulumi.preserve_external_values import KeptByName, is_only_imported, remove_kept_from_resource
 from sloth.pulumi.property_ownership import DERIVED_TAGS
 from sloth.pulumi.stack import PulumiStack
-from sloth.pulumi.stack_task import Task
+from sloth.pulumi.stack_with_plan import Task
+from sloth.pulumi.translate_progress_events import get_logical_name
 
 _EMPTY_VOLUMES_VARIABLE = (
     "SLOTH_EMPTY_VOLUMES"  # deleted volumes that may be recreated; the only control plane cannot be replaced

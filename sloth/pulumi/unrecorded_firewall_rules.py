@@ -5,12 +5,12 @@ The survey of the cloud's resources does not list these rules, and the rules wou
 
 from __future__ import annotations
 
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import MachinesError
-from sloth.model.cloud import Found
-from sloth.model.ownership import matches_declared_resource
+from sloth.model.cloud_plugin_types import Found
+from sloth.model.cloud_resource_ownership import matches_declared_resource
 from sloth.pulumi.apply_stack import format_import_id
-from sloth.pulumi.cloud_reader import PulumiReader
+from sloth.pulumi.read_resources_outside_stacks import PulumiReader
 from sloth.pulumi.stack import PulumiStack
 
 

@@ -9,12 +9,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sloth.files.folders import private
-from sloth.model.cloud import PriceList, Wanted
+from sloth.files.directory_helpers import private
+from sloth.model.cloud_plugin_types import PriceList, Wanted
 from sloth.model.secret import Secret
 from sloth.pulumi.command import Command
-from sloth.pulumi.events import Emit
-from sloth.pulumi.supervise import ActivityTimer
+from sloth.pulumi.supervise_parallel_stacks import ActivityTimer
+from sloth.pulumi.translate_progress_events import Emit
 
 if TYPE_CHECKING:
     from pulumi.automation import Stack as _Stack

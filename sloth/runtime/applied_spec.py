@@ -6,18 +6,18 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from sloth.addon_manager.selection import list_default_addons
-from sloth.backup.confirmed_retention import with_previous_retention
+from sloth.addon_manager.select_and_order_addons import list_default_addons
+from sloth.backup.defer_lowered_retention import with_previous_retention
 from sloth.backup.state_entries import get_installed_schedule
 from sloth.config.load import Loaded, load_recorded_spec
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.model.versions import RUNTIMES
-from sloth.node_setup.custom.referenced_values import collect_host_values
-from sloth.phases.plan import is_node_in_spec
-from sloth.runtime.cluster_pins import collect_pins
-from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.spec import load_selected_spec, peek_record
+from sloth.model.common_command_options import Options
+from sloth.model.kubernetes_version_rules import RUNTIMES
+from sloth.model.saved_cluster_state import Record
+from sloth.node_setup.custom.save_values_for_autoscaler import collect_host_values
+from sloth.phases.plan_node_changes import is_node_in_spec
+from sloth.runtime.find_version_lock_file import spec_folder
+from sloth.runtime.keep_lock_pins_in_state import collect_pins
+from sloth.runtime.load_spec_and_state import load_selected_spec, peek_record
 
 _PERMISSIONS = ("protect", "state", "selfHeal")  # they are for commands, and no node gets them
 _MAINTENANCE_KEYS = ("maintenance", "notify", "selfHeal")  # only `up` installs what they need

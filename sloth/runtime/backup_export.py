@@ -10,15 +10,15 @@ from shlex import quote
 from typing import Literal
 
 from sloth.backup.state_entries import has_backups, lacks_private_key
-from sloth.files.paths import cluster_dir
-from sloth.model.export_gap import ExportGap
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.object_store.url import parse_url
-from sloth.runtime.spec import data_root
+from sloth.files.data_and_cache_directories import cluster_dir
+from sloth.model.common_command_options import Options
+from sloth.model.outdated_state_export import ExportGap
+from sloth.model.saved_cluster_state import Record
+from sloth.object_store.parse_state_url import parse_url
+from sloth.runtime.load_spec_and_state import data_root
 from sloth.state.backends import find_local_address
-from sloth.state.last_export import BACKUP_KEY_PART, read_export_note
 from sloth.state.passphrase import uses_generated_key
+from sloth.state.remember_last_export import BACKUP_KEY_PART, read_export_note
 
 
 def find_export_gap(options: Options, record: Record) -> ExportGap | None:

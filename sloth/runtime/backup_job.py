@@ -11,10 +11,10 @@ from shlex import join
 from sloth.backup.location import BackupLocation
 from sloth.backup.scripts import MANUAL
 from sloth.errors import SlothError, StateError, StepError
-from sloth.model.event import Event
 from sloth.model.node import Login
+from sloth.model.progress_event_types import Event
 from sloth.runtime.transfer_progress import show_transfer
-from sloth.ssh.command_reader import Reader
+from sloth.ssh.read_remote_command_output import Reader
 
 Status = Mapping[str, Sequence[str]]  # the lines of `manual_backup.sh status`, by their kind
 _MIN_WAIT, _MAX_WAIT = 2, 30  # seconds for one status

@@ -7,14 +7,16 @@ from collections.abc import Callable
 from functools import partial
 
 from sloth.errors import UsageError
-from sloth.model import flags
-from sloth.model.options import Options
-from sloth.model.user import AcceptingUser, User
+from sloth.model import shared_cli_flag_names
+from sloth.model.common_command_options import Options
+from sloth.model.user_interaction import AcceptingUser, User
 
 
 def can_ask(options: Options) -> bool:
     """Return whether a person is available to answer a question that `--yes` does not cover."""
-    has_yes = any(word in flags.YES or re.match("-v*y", word) for word in options.command)  # short flags can be joined
+    has_yes = any(
+        word in shared_cli_flag_names.YES or re.match("-v*y", word) for word in options.command
+    )  # short flags can be joined
     return options.user.can_answer and options.dry_run is None and not has_yes
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth import registry
 from sloth.contracts.provider import NeedsEngine
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 
 

@@ -9,11 +9,11 @@ from contextlib import suppress
 from dataclasses import replace
 
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError
-from sloth.model.command_needs import LOOKUP
-from sloth.model.options import Options
-from sloth.runtime.lock_file import lock_path, peek_lock
-from sloth.runtime.spec import load, peek_record, state_of
-from sloth.runtime.spec_search import find_spec_files, peek_spec
+from sloth.model.command_preconditions import LOOKUP
+from sloth.model.common_command_options import Options
+from sloth.runtime.find_spec_files import find_spec_files, peek_spec
+from sloth.runtime.find_version_lock_file import lock_path, peek_lock
+from sloth.runtime.load_spec_and_state import load, peek_record, state_of
 
 
 def fetch_record(options: Options) -> None:
@@ -22,7 +22,7 @@ def fetch_record(options: Options) -> None:
 
     loaded = load(options)
     if any(pool.hosts for pool in loaded.spec.pools) or read_lock(lock_path(loaded)).cluster(loaded.spec.name):
-        from sloth.runtime.context import run_context
+        from sloth.runtime.run_context import run_context
 
         with suppress(CaughtUp), run_context(replace(options, log_file=False), loaded, LOOKUP, lock=False, quiet=True):
             pass

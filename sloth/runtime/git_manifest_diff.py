@@ -7,14 +7,14 @@ from dataclasses import replace
 
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.kube import Client
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
-from sloth.kube.applying.plan import Change
-from sloth.kube.applying.proposal import Proposal
-from sloth.kube.workloads.view import part
-from sloth.model.options import Options
-from sloth.runtime.clusters import Fleet, Selection
-from sloth.runtime.git_files import GitFiles
+from sloth.kube.applying.apply_set_members import Entry
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.parse_manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.plan_types import Change
+from sloth.kube.workloads.typed_view_base import part
+from sloth.model.common_command_options import Options
+from sloth.runtime.list_and_connect_clusters import Fleet, Selection
+from sloth.runtime.read_commit_files import GitFiles
 
 SET_NAME, SET_NAMESPACE = "sloth-git", "kube-system"
 _AUTOSCALER = "HorizontalPodAutoscaler"

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.model.commands import MORE_SECTIONS, SECTIONS, list_ineffective_options
+from sloth.model.cli_command_catalogue import MORE_SECTIONS, SECTIONS, list_ineffective_options
 
 PANEL = "Common options"
 _WIDEST_TERM = 28  # a longer one gets a line of its own

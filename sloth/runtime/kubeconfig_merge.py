@@ -13,8 +13,8 @@ from shlex import quote
 from typing import Any
 
 from sloth.errors import StateError
+from sloth.files.directory_helpers import private
 from sloth.files.encoding import decode_file
-from sloth.files.folders import private
 from sloth.files.path_exists import exists
 from sloth.files.yaml_edit import YamlEditor
 from sloth.kube.kubeconfig import paths

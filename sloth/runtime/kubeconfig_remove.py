@@ -9,7 +9,7 @@ from pathlib import Path
 from shlex import quote
 
 from sloth.errors import StateError
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 from sloth.files.path_exists import is_file
 from sloth.files.yaml_edit import YamlEditor
 from sloth.kube.kubeconfig import paths

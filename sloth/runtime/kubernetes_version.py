@@ -8,9 +8,7 @@ from typing import TYPE_CHECKING
 
 from sloth import registry
 from sloth.errors import ConfigError
-from sloth.model.record import Record
-from sloth.model.spec import ClusterSpec
-from sloth.model.versions import (
+from sloth.model.kubernetes_version_rules import (
     RUNTIMES,
     format_minor_version,
     is_minor_version,
@@ -18,11 +16,13 @@ from sloth.model.versions import (
     parse_version_numbers,
     sort_newest_first,
 )
-from sloth.runtime.lock_file import peek_lock
-from sloth.versions.data import version_data
+from sloth.model.saved_cluster_state import Record
+from sloth.model.spec import ClusterSpec
+from sloth.runtime.find_version_lock_file import peek_lock
+from sloth.versions.load_release_data import version_data
 
 if TYPE_CHECKING:
-    from sloth.artifacts.index_format import Entry
+    from sloth.artifacts.artifact_list_json_format import Entry
     from sloth.config.load import Loaded
 
 

@@ -8,10 +8,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, TypeVar
 
 from sloth.errors import ManyErrors, SlothError, StateError
-from sloth.model.command_needs import READING, Command
-from sloth.model.options import Options
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options
 from sloth.model.text_formatting import format_age
-from sloth.runtime.restart import restart_after_catch_up
+from sloth.runtime.rerun_after_state_update import restart_after_catch_up
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
@@ -44,8 +44,8 @@ def run_step_with_retry(options: Options, work: Callable[[], T]) -> T:
 
 def require_unlocked(options: Options, loaded: Loaded) -> None:
     """Raise StateError if another run holds the lock of an existing cluster."""
-    from sloth.runtime.context import run_context
-    from sloth.runtime.spec import peek_record
+    from sloth.runtime.load_spec_and_state import peek_record
+    from sloth.runtime.run_context import run_context
 
     if options.dry_run is None and peek_record(options, loaded.spec.name):
         with run_context(replace(options, log_file=False), loaded, Command("wait", READING), quiet=True):
@@ -54,7 +54,7 @@ def require_unlocked(options: Options, loaded: Loaded) -> None:
 
 def _await_lock(options: Options, end: float) -> bool:
     """Wait until `end` for the lock, and return whether it became free. Rerunning the command would repeat output and prompts."""
-    from sloth.runtime.spec import load_selected_spec
+    from sloth.runtime.load_spec_and_state import load_selected_spec
 
     while (left := end - time.monotonic()) > 0:
         time.sleep(min(_RETRY_SECONDS, left))

@@ -9,21 +9,21 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.contracts.provider import Emit, Machines
 from sloth.files.atomic_write import explain_read_errors, explain_write_errors
-from sloth.files.folders import private
-from sloth.model.cloud import Catalogue, PriceList, Wanted
-from sloth.model.event import Event
-from sloth.model.maintenance import get_local_node_name
+from sloth.files.directory_helpers import private
+from sloth.model.cloud_plugin_types import Catalogue, PriceList, Wanted
+from sloth.model.maintenance_settings import get_local_node_name
 from sloth.model.plan import MachineRequest
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 
 if TYPE_CHECKING:
-    from sloth.engine.stop import Stop
-    from sloth.pulumi.locks import StateStorage
+    from sloth.engine.graceful_stop_on_ctrl_c import Stop
+    from sloth.pulumi.remove_stale_locks import StateStorage
     from sloth.pulumi.workspace import Engine
 
 
@@ -43,9 +43,9 @@ def cloud_machines(
 
     Raises MachinesError, ConfigError or CredentialsError for missing requirements.
     """
-    from sloth.clouds.firewall_access import get_auto_cidr, resolve_access
-    from sloth.clouds.public_address import public_address
-    from sloth.pulumi.adoption import AdoptingMachines
+    from sloth.clouds.detect_own_public_ip import public_address
+    from sloth.clouds.resolve_firewall_sources import get_auto_cidr, resolve_access
+    from sloth.pulumi.update_outdated_state import AdoptingMachines
 
     engine = build_pulumi_settings(cloud, spec, root, emit, state=state, key=known.engine_key if (known := record()) else None)
     # A node's address must not replace the operator's.
@@ -72,12 +72,12 @@ def build_pulumi_settings(
 
     `key` encrypts its secrets; without one, only queries and plans are possible.
     """
-    from sloth.files.paths import cache_dir
+    from sloth.files.data_and_cache_directories import cache_dir
     from sloth.pulumi import cli_binary, plugins
     from sloth.pulumi.command import Command
     from sloth.pulumi.install import get_pulumi_home
-    from sloth.pulumi.plugin_proxy import prepare_plugin_proxy
-    from sloth.pulumi.supervise import ActivityTimer
+    from sloth.pulumi.prepare_plugin_proxy import prepare_plugin_proxy
+    from sloth.pulumi.supervise_parallel_stacks import ActivityTimer
     from sloth.pulumi.workspace import SCRATCH_KEY, Engine
 
     path, version = cli_binary.find_cli(cache_dir())
@@ -111,7 +111,7 @@ def remove_pulumi_locks(cluster: str, root: Path, state: str) -> list[str]:
 
     Raises StateError if an owner is still running on this machine.
     """
-    from sloth.pulumi.locks import unlock_all_stacks
+    from sloth.pulumi.remove_stale_locks import unlock_all_stacks
 
     shelf, below = _open_state_storage(cluster, root, state)
     return unlock_all_stacks(shelf, _get_project_name(cluster), below)
@@ -119,7 +119,7 @@ def remove_pulumi_locks(cluster: str, root: Path, state: str) -> list[str]:
 
 def delete_pulumi_files(cluster: str, root: Path, state: str) -> None:
     """Delete the Pulumi files of a deleted cluster, such as its history. Raises StateError."""
-    from sloth.pulumi.locks import purge_removed_stack_files
+    from sloth.pulumi.remove_stale_locks import purge_removed_stack_files
 
     shelf, below = _open_state_storage(cluster, root, state)
     purge_removed_stack_files(shelf, _get_project_name(cluster), below)
@@ -127,7 +127,7 @@ def delete_pulumi_files(cluster: str, root: Path, state: str) -> None:
 
 def read_pulumi_state(cluster: str, root: Path, state: str) -> dict[str, bytes]:
     """Return the files of the cluster's stacks. Raises StateError."""
-    from sloth.pulumi.stack_files import read_stacks
+    from sloth.pulumi.copy_stack_state import read_stacks
 
     shelf, below = _open_state_storage(cluster, root, state)
     with explain_read_errors(root):
@@ -137,7 +137,7 @@ def read_pulumi_state(cluster: str, root: Path, state: str) -> dict[str, bytes]:
 def write_pulumi_state(cluster: str, root: Path, state: str, stacks: Mapping[str, bytes], *, overwrites: bool = False) -> None:
     """Store the files of the cluster's stacks. Newer files are replaced only with `overwrites`. Raises StateError."""
     from sloth.pulumi import success_marker
-    from sloth.pulumi.stack_files import write_stacks
+    from sloth.pulumi.copy_stack_state import write_stacks
 
     shelf, below = _open_state_storage(cluster, root, state)
     with explain_write_errors(root):
@@ -147,14 +147,14 @@ def write_pulumi_state(cluster: str, root: Path, state: str, stacks: Mapping[str
 
 
 def _has_had_stack(cluster: str, root: Path, state: str, stack: str) -> bool:
-    from sloth.pulumi.stack_files import has_had_stack
+    from sloth.pulumi.copy_stack_state import has_had_stack
 
     shelf, below = _open_state_storage(cluster, root, state)
     return has_had_stack(shelf, _get_project_name(cluster), stack, below)
 
 
 def _remove_dead_locks(cluster: str, root: Path, state: str, stack: str) -> list[str]:
-    from sloth.pulumi.locks import remove_dead_locks
+    from sloth.pulumi.remove_stale_locks import remove_dead_locks
 
     shelf, below = _open_state_storage(cluster, root, state)
     return remove_dead_locks(shelf, _get_project_name(cluster), stack, below)
@@ -162,15 +162,15 @@ def _remove_dead_locks(cluster: str, root: Path, state: str, stack: str) -> list
 
 def _open_state_storage(cluster: str, root: Path, state: str) -> tuple[StateStorage, str]:
     """Return the storage that holds Pulumi's state, and the prefix of Pulumi's paths in that storage."""
-    from sloth.object_store.url import parse_url
-    from sloth.pulumi.locks import DirectoryStorage
+    from sloth.object_store.parse_state_url import parse_url
+    from sloth.pulumi.remove_stale_locks import DirectoryStorage
 
     if not state:
         return DirectoryStorage(root / "clusters" / cluster / "engine" / "state"), ""
     location = parse_url(state)
     if location.scheme == "file":
         return DirectoryStorage(location.folder / "engine"), ""
-    from sloth.object_store.store import connect
+    from sloth.object_store.compare_and_swap_store import connect
 
     return connect(location), "engine/"
 
@@ -184,8 +184,8 @@ def _prepare_backend(state: str, folder: Path, login: Mapping[str, Secret | str]
 
     The state is next to the shared records, or in the cluster's directory.
     """
+    from sloth.object_store.parse_state_url import build_pulumi_backend
     from sloth.object_store.pulumi_login import keep_shell_login
-    from sloth.object_store.url import build_pulumi_backend
 
     url, variables = build_pulumi_backend(state) if state else (f"file://{folder}", {})
     if url.startswith("file://"):
@@ -197,8 +197,8 @@ def _prepare_backend(state: str, folder: Path, login: Mapping[str, Secret | str]
 
 def _build_user_data(cloud: Cloud, spec: ClusterSpec, request: MachineRequest) -> Secret:
     from sloth.clouds.user_data import render_user_data
-    from sloth.mesh.node_steps import PACKAGES
-    from sloth.pulumi.stack_layout import build_server_plan
+    from sloth.mesh.wireguard_setup_steps import PACKAGES
+    from sloth.pulumi.assign_servers_to_stacks import build_server_plan
 
     volumes = build_server_plan(request.name, request.placement, None).volumes if request.placement else ()
     packages = (*PACKAGES, *registry.distribution(spec.kubernetes.distribution).packages)
@@ -216,7 +216,7 @@ def query_catalogue(cloud: Cloud, spec: ClusterSpec) -> Catalogue:
     """
     from tempfile import TemporaryDirectory
 
-    from sloth.clouds.placement import catalogue_request
+    from sloth.clouds.choose_size_location_image import catalogue_request
     from sloth.pulumi.cloud_queries import query_cloud
 
     request = catalogue_request(cloud, spec)
@@ -237,7 +237,7 @@ def query_prices(cloud: Cloud, spec: ClusterSpec, wanted: Wanted, emit: Emit = l
     from tempfile import TemporaryDirectory
 
     from sloth.pulumi.cloud_queries import query_cloud
-    from sloth.runtime.price_list import find_prices
+    from sloth.runtime.fetch_cloud_prices import find_prices
 
     def log_in() -> str:
         with TemporaryDirectory(prefix="sloth-") as folder:

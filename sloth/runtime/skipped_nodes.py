@@ -6,13 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from sloth.clouds.firewall_access import add_firewall_hint
+from sloth.add_options_to_hints import add_cluster_option, add_program_path, add_selection_options
+from sloth.clouds.resolve_firewall_sources import add_firewall_hint
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.hints import add_cluster_option, add_program_path, add_selection_options
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.lost_node_hints import REPLACING_DELETES, advise_abandoning_node
 from sloth.model.missed_changes import IF_ANY_SUFFIX, describe_missed, is_excluded_from_mesh
-from sloth.model.options import Options, Outcome
 from sloth.model.text_formatting import format_name_ranges, make_printable
 
 

@@ -11,14 +11,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.files.atomic_write import replace_file
-from sloth.files.folders import private
-from sloth.model.spec_edits import SpecEdit
+from sloth.files.directory_helpers import private
+from sloth.model.applied_spec_history import SpecEdit
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
 
 if TYPE_CHECKING:
-    from sloth.model.record import Record
+    from sloth.model.saved_cluster_state import Record
 
 SPEC_FILE = "spec file: "  # begins the keys of `Record.applied_values` that only say which files the spec consisted of
 

@@ -5,25 +5,25 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.config.differences import format_extra_edits_warning, list_node_edits
+from sloth.config.diff_against_applied_spec import format_extra_edits_warning, list_node_edits
 from sloth.config.load import load_recorded_spec
 from sloth.errors import ConfigError
-from sloth.model.command_needs import Command
-from sloth.model.event import Event
-from sloth.model.options import Options
-from sloth.model.packet_filter import may_bypass_nftables
-from sloth.model.record import Record
-from sloth.model.versions import format_minor_version, parse_version_numbers
+from sloth.model.command_preconditions import Command
+from sloth.model.common_command_options import Options
+from sloth.model.detect_nftables_bypass import may_bypass_nftables
+from sloth.model.kubernetes_version_rules import format_minor_version, parse_version_numbers
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.kubernetes.immutable_fields import (
     list_setting_change_warnings,
     refuse_bypassed_filter,
     refuse_immutable_changes,
     refuse_widened_reach,
 )
-from sloth.runtime.addon_notices import check_addons
+from sloth.runtime.collect_addon_warnings import check_addons
 from sloth.runtime.kubernetes_version import find_current_minor, list_distribution_versions, untested_warnings, with_current_minor
-from sloth.runtime.overlays import describe_inherited_secrets, refuse_omitted_overlays
-from sloth.runtime.spec_conflicts import check_spec_location, list_spec_conflict_warnings
+from sloth.runtime.refuse_wrong_spec import check_spec_location, list_spec_conflict_warnings
+from sloth.runtime.spec_overlay_checks import describe_inherited_secrets, refuse_omitted_overlays
 from sloth.versions.removed_settings import find_removed_settings
 
 if TYPE_CHECKING:
@@ -61,10 +61,10 @@ def _list_offered_minors(options: Options, loaded: Loaded, record: Record, adapt
     """Return the name of the managed service or mirror that limits the versions, and its minors. No minors means no limit."""
     distribution = loaded.spec.kubernetes.distribution
     if service := registry.managed(distribution):  # it gets a minor weeks after the release, region by region
-        from sloth.runtime.managed import build_managed_service
+        from sloth.runtime.set_up_managed_cluster_access import build_managed_service
 
         return service.title, list(build_managed_service(options, loaded, record, adapters).versions())
-    from sloth.runtime.mirror_versions import read_mirror_index
+    from sloth.runtime.read_mirror_versions import read_mirror_index
 
     return "the mirror", [
         format_minor_version(version) for version in list_distribution_versions(read_mirror_index(loaded.spec), distribution)

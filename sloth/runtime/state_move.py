@@ -14,15 +14,15 @@ from typing import TYPE_CHECKING
 
 from sloth.backup.state_entries import get_keyring, with_merged_keys
 from sloth.errors import SlothError, StateError, UsageError
-from sloth.files.paths import cluster_dir, data_dir
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.files.data_and_cache_directories import cluster_dir, data_dir
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.confirmation import confirm
 from sloth.state.backends import find_local_address, follow_pointers, is_same_store, open_move_source, open_state_store
 
 if TYPE_CHECKING:
-    from sloth.state.record_store import RecordStore
+    from sloth.state.store_base_class import RecordStore
 
 
 def reconcile_state_address(options: Options, spec: ClusterSpec) -> None:

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from sloth.backup.node_transfer import TransferView
+from sloth.backup.copy_volume_between_nodes import TransferView
 from sloth.engine.upload_progress import ByteReporter
-from sloth.model.event import TRANSFER, Event
+from sloth.model.progress_event_types import TRANSFER, Event
 
 
 @contextmanager

@@ -8,22 +8,22 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.backup.encrypted_stream import ChunkStream, DamagedFileError, decrypt_chunks, require_digest
+from sloth.backup.decrypt_and_verify_stream import ChunkStream, DamagedFileError, decrypt_chunks, require_digest
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
+from sloth.backup.query_node_volumes import OpenedVolumeBackup
 from sloth.backup.state_entries import get_keyring, require_private_key
-from sloth.backup.unpack import verify_volume_backup
-from sloth.backup.volumes import OpenedVolumeBackup
+from sloth.backup.unpack_volume_on_node import verify_volume_backup
 from sloth.errors import ConnectError, Interrupted, ManyErrors, SlothError, flat
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import VolumeCopy
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.model.secret import Secret
-from sloth.model.volume import VolumeCopy
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.backup_files import open_volume_backup, read_with_progress
+from sloth.runtime.open_backup_files import open_volume_backup, read_with_progress
 
 if TYPE_CHECKING:
-    from sloth.runtime.context import RunContext
+    from sloth.runtime.run_context import RunContext
 
 
 def verify_copy(context: RunContext, location: BackupLocation, copy: VolumeCopy, key: Secret) -> None:

@@ -9,21 +9,21 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from sloth.backup.catalogue import inspect_backup, read_catalogue, sort_newest_first
-from sloth.backup.certificate import compute_fingerprint
+from sloth.backup.choose_most_current_backup import find_ambiguity
 from sloth.backup.integrity import Row, list_intact_volume_backups
-from sloth.backup.lineage import read_lineages
 from sloth.backup.names import list_backups_with_manifest, parse_backup_time, parse_owning_backup
-from sloth.backup.newest import find_ambiguity
+from sloth.backup.read_key_certificate import compute_fingerprint
 from sloth.backup.state_entries import find_other_location, get_keyring
+from sloth.backup.track_restore_lineage import read_lineages
 from sloth.errors import Interrupted, SlothError
-from sloth.model.volume import Volume, VolumeCopy
-from sloth.model.volume_status import BackupCopy, VolumeView
+from sloth.model.local_volume_types import Volume, VolumeCopy
+from sloth.model.volume_data_location import BackupCopy, VolumeView
 from sloth.phases.discovery import connect_phases
 from sloth.phases.volumes.views import ViewVolumes
-from sloth.runtime.context import RunContext
+from sloth.runtime.run_context import RunContext
 
 if TYPE_CHECKING:
-    from sloth.health.cluster_view import View
+    from sloth.health.rule_input_types import View
 
 _ReadCopies = Callable[[str, Volume], Sequence[VolumeCopy]]  # those that a backup has of a volume's claim
 
@@ -59,7 +59,7 @@ def list_volume_backups(context: RunContext) -> list[BackupCopy]:
 
 def search_volume_backups(context: RunContext) -> FoundVolumeBackups:
     """Find the volume backups. If the backup location cannot be read, warn and set the result's `doubt`."""
-    from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
+    from sloth.runtime.open_backup_location import open_location  # most runs of `up` read no backup
 
     if not get_keyring(context.record):
         return FoundVolumeBackups()
@@ -91,7 +91,7 @@ def with_volume_backups(context: RunContext, probe: View) -> View:
 
     Probes are frequent, so all backups are read only for a lost volume.
     """
-    from sloth.health import volumes as health
+    from sloth.health import lost_local_volume_checks as health
 
     views = health.build_volume_views(probe)
     if not views or probe.backups.problem or not probe.backups.rows:
@@ -112,8 +112,8 @@ def with_volume_backups(context: RunContext, probe: View) -> View:
 
 def _read_earlier_backups(rows: dict[str, Row], context: RunContext, claims: Sequence[VolumeView]) -> None:
     """Read into `rows` the backups that may hold data which these PVCs have lost. The file list rules out most other backups."""
-    from sloth.backup.search import read_until_previous_volume
-    from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
+    from sloth.backup.read_only_needed_backups import read_until_previous_volume
+    from sloth.runtime.open_backup_location import open_location  # most runs of `up` read no backup
 
     if not claims:
         return

@@ -8,7 +8,7 @@ from datetime import date
 from fnmatch import fnmatchcase
 
 from sloth.model.spec import ScanException
-from sloth.security.finding import ScanFinding, ScanReport
+from sloth.security.finding_types import ScanFinding, ScanReport
 
 
 def apply_exceptions(report: ScanReport, exceptions: Sequence[ScanException], today: date) -> None:

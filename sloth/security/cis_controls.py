@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from sloth.security.finding import Severity
+from sloth.security.finding_types import Severity
 
 BENCHMARK = "CIS Kubernetes 1.12"
 CONTROL_PLANE = API, MANAGER, SCHEDULER, ETCD = "kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"

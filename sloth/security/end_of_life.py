@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from datetime import date, timedelta
 
-from sloth.model.versions import parse_version_numbers
-from sloth.security.components import Component
-from sloth.security.finding import NotChecked, ScanFinding
-from sloth.versions.data import version_data
+from sloth.model.kubernetes_version_rules import parse_version_numbers
+from sloth.security.finding_types import NotChecked, ScanFinding
+from sloth.security.list_software_versions import Component
+from sloth.versions.load_release_data import version_data
 
 _NOTICE = timedelta(days=90)
 

@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 from shlex import join, quote
 from typing import Any
 
-from sloth.files import go_yaml
-from sloth.files.yaml_nodes import TooLarge, UnreadableYaml
-from sloth.model.cis import CisLayout
+from sloth.files import parse_yaml_like_go
+from sloth.files.compose_limited_yaml import TooLarge, UnreadableYaml
+from sloth.model.cis_scan_distribution_layout import CisLayout
 from sloth.node_setup.file_templates import Texts, merged
 from sloth.security.cis_controls import CONTROL_PLANE, ON_EVERY_NODE, SETTINGS
 
@@ -83,7 +83,7 @@ def parse_probe_output(text: str) -> NodeProbeResult:
             _parse_probe_line(answer, kind, rest)
     for name, content in documents:
         try:
-            found: Any = next((value for value, _ in go_yaml.parse_documents("\n".join(content))), {})
+            found: Any = next((value for value, _ in parse_yaml_like_go.parse_documents("\n".join(content))), {})
         except (UnreadableYaml, TooLarge):
             found = None
         if isinstance(found, dict):

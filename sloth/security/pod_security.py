@@ -10,7 +10,7 @@ from typing import Any
 from sloth.kube.request import Request
 from sloth.kube.server_warnings import parse_warnings
 from sloth.kube.wire import Answer, fault
-from sloth.security.finding import NotChecked, ScanFinding, Severity, abbreviate_names
+from sloth.security.finding_types import NotChecked, ScanFinding, Severity, abbreviate_names
 
 _ENFORCE = "pod-security.kubernetes.io/enforce"
 _DRY = (("dryRun", "All"),)

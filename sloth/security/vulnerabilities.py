@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from sloth.files.msgspec_types import prepare
-from sloth.security.components import Component, release_version, to_module_version
-from sloth.security.finding import ScanFinding, Severity, abbreviate_names, severity_rank
+from sloth.files.msgspec_thread_safety import prepare
+from sloth.security.finding_types import ScanFinding, Severity, abbreviate_names, severity_rank
+from sloth.security.list_software_versions import Component, release_version, to_module_version
 
 _RATINGS: dict[str, Severity] = {"CRITICAL": "critical", "HIGH": "high", "MODERATE": "medium", "MEDIUM": "medium", "LOW": "low"}
 

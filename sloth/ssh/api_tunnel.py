@@ -14,27 +14,27 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import paramiko
 
-    from sloth.ssh.transport import SshConnection
+    from sloth.ssh.tuned_paramiko_transport import SshConnection
 
 import logging
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.contracts.api import SERVER_NAME, ApiEndpoint
+from sloth.contracts.kubernetes_api_protocol import SERVER_NAME, ApiEndpoint
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.timeout_factor import stretched
 from sloth.ssh.connect import Connector, ConnectTimeouts
 from sloth.ssh.route_race import Contender, Race
-from sloth.ssh.shared_logins import SharedConnection, SharedLogins
+from sloth.ssh.share_connections import SharedConnection, SharedLogins
 
 if TYPE_CHECKING:
     import socket
 
     import paramiko
 
-    from sloth.ssh.transport import SshConnection
+    from sloth.ssh.tuned_paramiko_transport import SshConnection
 
 log = logging.getLogger(__name__)
 

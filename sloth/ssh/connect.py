@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING, Any
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.timeout_factor import stretched
-from sloth.ssh.auth import HostKeyVerifier, authenticate
-from sloth.ssh.errors import ConnectFailure, RelayDown, classify_failure, combine_route_errors, no_route_error
-from sloth.ssh.file_limit import raise_open_file_limit
-from sloth.ssh.proxy import ProxySocket
-from sloth.ssh.refused_logins import RefusedLogins
-from sloth.ssh.relays import RELAY_CONNECT_TIMEOUT, Relays
+from sloth.ssh.failures_to_errors import ConnectFailure, RelayDown, classify_failure, combine_route_errors, no_route_error
+from sloth.ssh.login_and_verify_host_key import HostKeyVerifier, authenticate
+from sloth.ssh.proxy_command_socket import ProxySocket
+from sloth.ssh.raise_open_file_limit import raise_open_file_limit
+from sloth.ssh.relay_through_nodes import RELAY_CONNECT_TIMEOUT, Relays
+from sloth.ssh.remember_refused_logins import RefusedLogins
 from sloth.ssh.route_race import Beaten, Contender, Race
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import SshConnection
+    from sloth.ssh.tuned_paramiko_transport import SshConnection
 
 log = logging.getLogger(__name__)
 
@@ -219,7 +219,7 @@ class Connector:
         return [shown]
 
     def _handshake(self, login: Login, key_types: tuple[str, ...], banner: float, contender: Contender) -> SshConnection:
-        from sloth.ssh.transport import SshConnection
+        from sloth.ssh.tuned_paramiko_transport import SshConnection
 
         sock = self._dial(login, contender)
         wire = SshConnection(sock, key_types, banner)

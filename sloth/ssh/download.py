@@ -15,14 +15,14 @@ from sloth.errors import StepError
 from sloth.files.atomic_write import explain_write_errors
 from sloth.model.node import Login
 from sloth.model.timeout_factor import stretched
-from sloth.ssh.channel import PLAIN_PATH, run_script
 from sloth.ssh.connect import Connector as Connector  # noqa: PLC0414
 from sloth.ssh.connect import ConnectTimeouts
-from sloth.ssh.errors import corrupted_data_error
+from sloth.ssh.failures_to_errors import corrupted_data_error
+from sloth.ssh.run_script_over_channel import PLAIN_PATH, run_script
 from sloth.ssh.script_framing import Frame
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import SshConnection
+    from sloth.ssh.tuned_paramiko_transport import SshConnection
 
 _IDLE_TIMEOUT = 3600.0  # without a byte
 Report = Callable[[int], None]  # gets the bytes so far

@@ -17,8 +17,8 @@ from shlex import quote
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sloth.errors import ConnectError
-from sloth.model.public_key import strip_key_comment
 from sloth.model.secret import Secret
+from sloth.model.strip_ssh_key_comment import strip_key_comment
 
 if TYPE_CHECKING:
     import paramiko

@@ -19,11 +19,11 @@ from shlex import join
 from typing import TYPE_CHECKING, Any
 
 from sloth.errors import ConnectError
-from sloth.model import secret_variables
+from sloth.model import hide_secret_env_variables
 from sloth.model.node import Login
 from sloth.model.secret import Secret
 from sloth.model.timeout_factor import stretched
-from sloth.ssh.errors import (
+from sloth.ssh.failures_to_errors import (
     connection_lost_error,
     is_sudo_refusal,
     missing_sudo_password_error,
@@ -33,7 +33,7 @@ from sloth.ssh.errors import (
 )
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import SshConnection
+    from sloth.ssh.tuned_paramiko_transport import SshConnection
 
 PASSWORD_VARIABLE = "SLOTH_SUDO_PASSWORD"  # noqa: S105
 _TIMEOUT = 90.0  # seconds for each answer of sudo, which may wait for a directory server
@@ -74,7 +74,9 @@ def can_sudo_prompt(login: Login) -> bool:
     """Return whether sudo may prompt for a password. If not, `sudo -n` is used, which saves a round trip."""
     if login.unconfirmed_key:  # whoever has got hold of an invitation could print a prompt
         return False
-    has_source = login.sudo_password or login.ask_secret or secret_variables.get_environment_with_secrets().get(PASSWORD_VARIABLE)
+    has_source = (
+        login.sudo_password or login.ask_secret or hide_secret_env_variables.get_environment_with_secrets().get(PASSWORD_VARIABLE)
+    )
     return bool(login.sudo and has_source) and _account_key(login) not in _memory.unasked
 
 
@@ -95,7 +97,7 @@ def start_as_root(wire: SshConnection, login: Login, open_channel: Callable[[], 
 
     account = _account_key(login)
     with _memory.locks[account]:
-        configured = login.sudo_password or secret_variables.get_environment_with_secrets().get(PASSWORD_VARIABLE)
+        configured = login.sudo_password or hide_secret_env_variables.get_environment_with_secrets().get(PASSWORD_VARIABLE)
         if configured and any(rejected == account for rejected, _ in list(_memory.rejected)):
             _refuse_if_rejected(login, _read_configured_password(login))  # even an unanswered prompt counts as a failure
         started = attempt()
@@ -121,7 +123,7 @@ def _read_configured_password(login: Login) -> Secret:
         return (
             login.sudo_password.value
             if login.sudo_password
-            else Secret(secret_variables.get_environment_with_secrets()[PASSWORD_VARIABLE])
+            else Secret(hide_secret_env_variables.get_environment_with_secrets()[PASSWORD_VARIABLE])
         )
 
 

@@ -9,7 +9,7 @@ from shlex import quote
 
 from sloth.contracts.transport import upload_observer
 from sloth.engine.shell import build_upload_check
-from sloth.model.step import Result, Step, Upload
+from sloth.model.node_step_types import Result, Step, Upload
 
 _ABSENT = "sloth:absent"
 

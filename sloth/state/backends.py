@@ -8,11 +8,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from sloth.errors import StateError, UsageError
-from sloth.object_store.url import parse_url
-from sloth.state.secrets_provider import select_state_key
+from sloth.object_store.parse_state_url import parse_url
+from sloth.state.select_encryption_key import select_state_key
 
 if TYPE_CHECKING:
-    from sloth.state.record_store import RecordStore
+    from sloth.state.store_base_class import RecordStore
 
 
 def _is_local_state(url: str) -> bool:
@@ -41,7 +41,7 @@ def open_state_store(url: str, data: Path, cluster: str) -> RecordStore:
     location = parse_url(url)
     if location.scheme == "file":
         return StateFile(location.folder, cluster, lambda: select_state_key(data, cluster, shared=False), data)
-    from sloth.object_store.store import connect
+    from sloth.object_store.compare_and_swap_store import connect
     from sloth.state.bucket_store import StateObject
 
     return StateObject(connect(location), cluster, lambda: select_state_key(data, cluster, shared=True), data)
@@ -56,7 +56,7 @@ def list_clusters_at(url: str, data: Path) -> list[str]:
     location = parse_url(url)
     if location.scheme == "file":
         return list_clusters(location.folder)
-    from sloth.object_store.store import connect
+    from sloth.object_store.compare_and_swap_store import connect
     from sloth.state.bucket_store import list_bucket_clusters
 
     return list_bucket_clusters(connect(location))
@@ -97,7 +97,7 @@ def open_move_source(url: str, data: Path, cluster: str) -> RecordStore:
 
     Use the generated key if the key decrypts the state, because the configured passphrase already belongs to the new location.
     """
-    from sloth.state.crypt import Unsealable, parse_sealed
+    from sloth.state.aes_gcm_file_format import Unsealable, parse_sealed
     from sloth.state.file_store import StateFile
     from sloth.state.passphrase import read_generated_key
 

@@ -14,14 +14,14 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from sloth.backup.certificate import compute_fingerprint, list_replaced_fingerprints
+from sloth.backup.authenticate_files_with_hmac import is_sealed, with_seal
 from sloth.backup.location import BackupLocation
-from sloth.backup.seal import is_sealed, with_seal
+from sloth.backup.read_key_certificate import compute_fingerprint, list_replaced_fingerprints
 from sloth.backup.state_entries import Keys, get_keyring, with_merged_keys
-from sloth.files.msgspec_types import prepare
-from sloth.model.record import Record
+from sloth.files.msgspec_thread_safety import prepare
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.state import crypt
+from sloth.state import aes_gcm_file_format
 from sloth.state.encryption import UNREADABLE
 from sloth.state.record_json import dump_record, parse_record
 
@@ -97,7 +97,7 @@ def update_key_file(
     elif wanted == stored and not lacks_passphrase:
         return stored
     plain = dump_record(with_merged_keys(Record(cluster=record.cluster), ring))
-    added = [base64.b64encode(crypt.seal(plain, passphrase, {})).decode()] if passphrase else []
+    added = [base64.b64encode(aes_gcm_file_format.seal(plain, passphrase, {})).decode()] if passphrase else []
     wanted = replace(wanted, for_ssh=_encrypt_for_ssh(plain, wanted.readers), for_passphrases=(*others, *added))
     name = _key_file_name(record.cluster, wanted.keys[0])
     location.write(name, json.dumps(with_seal(msgspec.to_builtins(wanted), name, ring[0])).encode() + b"\n")
@@ -162,6 +162,8 @@ def _encrypt_for_ssh(plain: bytes, readers: Collection[str]) -> str:
 
 def _open_with_passphrase(text: str, passphrase: Secret) -> Sequence[Keys]:
     try:
-        return get_keyring(parse_record(crypt.unseal(crypt.parse_sealed(base64.b64decode(text)), passphrase)))
+        return get_keyring(
+            parse_record(aes_gcm_file_format.unseal(aes_gcm_file_format.parse_sealed(base64.b64decode(text)), passphrase))
+        )
     except UNREADABLE:
         return ()

@@ -7,16 +7,16 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from sloth.errors import StateError
-from sloth.files.paths import cluster_dir
-from sloth.object_store.store import Conflict, Found, ObjectStore
-from sloth.state.crypt import Keys
+from sloth.files.data_and_cache_directories import cluster_dir
+from sloth.object_store.compare_and_swap_store import Conflict, Found, ObjectStore
+from sloth.state.aes_gcm_file_format import Keys
+from sloth.state.bucket_lock import ObjectLock
 from sloth.state.encryption import Vault
-from sloth.state.object_lock import ObjectLock
-from sloth.state.record_store import KEPT_REVISIONS, RecordStore
+from sloth.state.store_base_class import KEPT_REVISIONS, RecordStore
 
 
 class StateObject(RecordStore):
-    """Implements `sloth.contracts.state.StoredState` in a bucket. `data` = sloth's data directory on this machine.
+    """Implements `sloth.contracts.state_backend_protocols.StoredState` in a bucket. `data` = sloth's data directory on this machine.
 
     Raises UsageError for an invalid cluster name.
     """

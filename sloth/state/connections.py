@@ -16,13 +16,13 @@ def vault_in(root: Path) -> Vault:
     from sloth.state.vault import Vault
 
     def close(plain: bytes, about: dict[str, Any]) -> bytes:
-        from sloth.state.crypt import seal
+        from sloth.state.aes_gcm_file_format import seal
         from sloth.state.passphrase import passphrase
 
         return seal(plain, passphrase(root), about)
 
     def reopen(blob: bytes) -> tuple[Mapping[str, Any], bytes]:
-        from sloth.state.crypt import parse_sealed, unseal
+        from sloth.state.aes_gcm_file_format import parse_sealed, unseal
         from sloth.state.passphrase import passphrase
 
         taken = parse_sealed(blob)

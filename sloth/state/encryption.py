@@ -10,8 +10,8 @@ from typing import Any
 
 from sloth.errors import StateError
 from sloth.install_hints import suggest_sloth_upgrade
-from sloth.model.record import Record
-from sloth.state.crypt import MAGIC, Keys, Sealed, Unsealable, WrongPassphrase, parse_sealed, seal, unseal
+from sloth.model.saved_cluster_state import Record
+from sloth.state.aes_gcm_file_format import MAGIC, Keys, Sealed, Unsealable, WrongPassphrase, parse_sealed, seal, unseal
 from sloth.state.record_json import NewerRecord, dump_record, parse_record, require_known_schema
 
 UNREADABLE = (Unsealable, ValueError, TypeError, KeyError, AttributeError)

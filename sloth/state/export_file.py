@@ -1,6 +1,6 @@
 """Defines the format of `sloth state export`: the state, and the other data that a new machine needs.
 
-The content is the state's JSON with one more field, `kit`. The file is either encrypted like a state (`sloth.state.crypt`) or
+The content is the state's JSON with one more field, `kit`. The file is either encrypted like a state (`sloth.state.aes_gcm_file_format`) or
 plain.
 """
 
@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import Any
 
-from sloth.model.record import Record
-from sloth.state.crypt import Keys, seal
+from sloth.model.saved_cluster_state import Record
+from sloth.state.aes_gcm_file_format import Keys, seal
 from sloth.state.migrations import build_missing_kit, migrate_stored_spec
 from sloth.state.record_json import NewerRecord, dump_record, parse_record
 

@@ -17,19 +17,19 @@ from sloth.files.atomic_write import (
     sync_folder,
     write_temp_file,
 )
-from sloth.files.folders import folder_exists, private
-from sloth.files.paths import cluster_dir
-from sloth.state.crypt import Keys
+from sloth.files.data_and_cache_directories import cluster_dir
+from sloth.files.directory_helpers import folder_exists, private
+from sloth.state.aes_gcm_file_format import Keys
 from sloth.state.encryption import Vault
 from sloth.state.lock_file import LockFile
-from sloth.state.record_store import KEPT_REVISIONS, RecordStore
+from sloth.state.store_base_class import KEPT_REVISIONS, RecordStore
 
 _OLDER = re.compile(r"record\.([0-9]+)\.sloth")
 _GUARDS = ("lock", "guard", "record.guard")
 
 
 class StateFile(RecordStore):
-    """Implements `sloth.contracts.state.StoredState` in a directory. Raises UsageError for an invalid cluster name.
+    """Implements `sloth.contracts.state_backend_protocols.StoredState` in a directory. Raises UsageError for an invalid cluster name.
 
     `data` is sloth's data directory, which holds the generated key, if that directory differs from `root`.
     """

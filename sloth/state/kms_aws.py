@@ -10,18 +10,18 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from sloth.contracts.aws_roles import find_mfa_key
+from sloth.contracts.assume_aws_roles import find_mfa_key
 from sloth.errors import CredentialsError
 from sloth.install_hints import suggest_extra_install
 from sloth.model.secret import Secret
-from sloth.state.crypt import WrongPassphrase
+from sloth.state.aes_gcm_file_format import WrongPassphrase
 
 _PARAMS = ("region", "profile")
 _NOT_OURS = ("InvalidCiphertextException", "IncorrectKeyException")  # AWS KMS API reference, Decrypt
 
 
 class AwsKms:
-    """Implements `sloth.state.crypt.Envelope` with AWS KMS. Raises CredentialsError for an invalid address."""
+    """Implements `sloth.state.aes_gcm_file_format.Envelope` with AWS KMS. Raises CredentialsError for an invalid address."""
 
     def __init__(self, address: str, cluster: str, before: Callable[[], Secret]) -> None:
         self.name = address

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from sloth.errors import StateError
 from sloth.files.atomic_write import create_file, explain_read_errors, explain_write_errors, hold_flock, replace_file
-from sloth.files.folders import folder_exists, get_file_age
+from sloth.files.directory_helpers import folder_exists, get_file_age
 from sloth.files.path_exists import exists, is_dir
 from sloth.state.lock_owner import EXPIRY, WAIT_HINT, Owner, make_current_owner, parse_owner
 

@@ -11,8 +11,8 @@ from functools import cache
 from pathlib import Path
 from typing import Literal
 
-from sloth.model.author import MAINTENANCE, NODE_VARIABLE, find_user, person
-from sloth.model.commands import get_command_for_verb
+from sloth.model.cli_command_catalogue import get_command_for_verb
+from sloth.model.identify_change_author import MAINTENANCE, NODE_VARIABLE, find_user, person
 
 EXPIRY = 60.0  # seconds without a heartbeat by the clock of the place, after which an owner elsewhere may be dead
 WAIT_HINT = "wait for that run, then run the same command again"

@@ -1,6 +1,6 @@
 """Converts the JSON of a state with an older schema to today's form, wherever a state is read.
 
-The conversion keeps the schema number. Only `sloth up` raises the number (`sloth.cluster.state_schema`), because `up` also
+The conversion keeps the schema number. Only `sloth up` raises the number (`sloth.cluster.upgrade_state_schema`), because `up` also
 replaces the sloth on the nodes. Until then, that older sloth must be able to read what other commands save. It may also save the
 old form again, so every migration accepts both forms.
 """
@@ -12,11 +12,11 @@ import json
 import re
 from typing import Any
 
-from sloth.files.yaml_writer import yaml_text
-from sloth.model.record import FIRST_SCHEMA
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.model.kubernetes_version_rules import format_minor_version
+from sloth.model.saved_cluster_state import FIRST_SCHEMA
 from sloth.model.secret import Secret
-from sloth.model.versions import format_minor_version
-from sloth.versions.data import version_data
+from sloth.versions.load_release_data import version_data
 
 Values = dict[str, Any]
 

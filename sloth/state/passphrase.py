@@ -13,9 +13,9 @@ from pathlib import Path
 
 from sloth.errors import CredentialsError
 from sloth.files.atomic_write import create_file, explain_write_errors
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 from sloth.install_hints import suggest_extra_install
-from sloth.model import secret_variables
+from sloth.model import hide_secret_env_variables
 from sloth.model.secret import Secret
 
 SOURCES = ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING")
@@ -28,7 +28,7 @@ def passphrase(root: Path) -> Secret:
 
     Raises CredentialsError; StateError if the key file cannot be created.
     """
-    given = secret_variables.get_environment_with_secrets()
+    given = hide_secret_env_variables.get_environment_with_secrets()
     name = next((name for name in SOURCES if name in given), "")
     if name and not given[name]:  # a secret that a CI job has not: with a key made up instead, the record would be lost
         raise CredentialsError("credentials/passphrase", f"${name} is set but empty", where=f"${name}", hint=f"unset {name}")
@@ -155,7 +155,7 @@ def _read_key(path: Path) -> Secret:
 
 def find_passphrase_variable() -> str:
     """Return the variable with which the user has chosen the passphrase of records; "" if there is none."""
-    return next((name for name in SOURCES if name in secret_variables.get_environment_with_secrets()), "")
+    return next((name for name in SOURCES if name in hide_secret_env_variables.get_environment_with_secrets()), "")
 
 
 def read_generated_key(root: Path) -> Secret | None:
@@ -178,7 +178,7 @@ def read_given_passphrase(variable: str, file: Path | None) -> Secret | None:
     """Read a passphrase from `file`, else from the variable, else from the file in VARIABLE_FILE. Raises CredentialsError."""
     if file is not None:
         return _read_passphrase_file(file)
-    variables = secret_variables.get_environment_with_secrets()
+    variables = hide_secret_env_variables.get_environment_with_secrets()
     name = next((name for name in (variable, f"{variable}_FILE") if name in variables), "")
     if not name:
         return None

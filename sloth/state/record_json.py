@@ -12,10 +12,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import MISSING, Field, fields, is_dataclass, replace
 from typing import Any
 
-from sloth.model.record import SCHEMA, NodeRecord, Record
+from sloth.model.applied_spec_history import SpecEdit
 from sloth.model.redaction import hide_secrets
+from sloth.model.saved_cluster_state import SCHEMA, NodeRecord, Record
 from sloth.model.secret import Secret, mask
-from sloth.model.spec_edits import SpecEdit
 from sloth.state.migrations import ALWAYS_WRITTEN, ALWAYS_WRITTEN_FOR_NODES, migrate_state
 
 _SECRET = "$secret"  # noqa: S105  a marker, not a secret
@@ -53,7 +53,7 @@ def parse_record(text: bytes) -> Record:
     """Parse a state of any release. Raises NewerRecord; ValueError, TypeError, KeyError or AttributeError for other input."""
     import msgspec  # not needed by commands that find no state
 
-    from sloth.files.msgspec_types import prepare
+    from sloth.files.msgspec_thread_safety import prepare
 
     values = _restore_secrets(json.loads(text))
     require_known_schema(values["schema"])

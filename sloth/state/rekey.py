@@ -6,10 +6,10 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from pathlib import Path
 
-from sloth.contracts.state import StoredState
+from sloth.contracts.state_backend_protocols import StoredState
 from sloth.errors import UsageError
-from sloth.model import secret_variables
-from sloth.model.record import Record
+from sloth.model import hide_secret_env_variables
+from sloth.model.saved_cluster_state import Record
 
 NEW_PHRASE_VARIABLE = "SLOTH_NEW_PASSPHRASE"
 NEW_PHRASE_FILE_VARIABLE = "SLOTH_NEW_PASSPHRASE_FILE"
@@ -36,13 +36,13 @@ def reencrypt_record(make: Callable[[], StoredState], cluster: str) -> Record:
 
 def use_new_passphrase() -> AbstractContextManager[None]:
     """Return a context in which the new passphrase is the one in force. Raises UsageError if there is none."""
-    return secret_variables.override_variables(_KEY_VARIABLES, _read_new_passphrase_variable())
+    return hide_secret_env_variables.override_variables(_KEY_VARIABLES, _read_new_passphrase_variable())
 
 
 def _read_new_passphrase_variable() -> dict[str, str]:
     given = {
         name: value
-        for name, value in secret_variables.get_environment_with_secrets().items()
+        for name, value in hide_secret_env_variables.get_environment_with_secrets().items()
         if name in (NEW_PHRASE_VARIABLE, NEW_PHRASE_FILE_VARIABLE) and value
     }
     if len(given) != 1:

@@ -15,8 +15,8 @@ from typing import Any
 import msgspec
 
 from sloth.errors import StateError, UsageError
-from sloth.files.folders import folder_exists, private
-from sloth.files.msgspec_types import prepare
+from sloth.files.directory_helpers import folder_exists, private
+from sloth.files.msgspec_thread_safety import prepare
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
 

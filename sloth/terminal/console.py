@@ -11,9 +11,9 @@ from rich.measure import Measurement
 from rich.segment import Segment
 from rich.table import Table
 
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.text_formatting import make_printable
-from sloth.terminal.display import DISPLAY
+from sloth.terminal.shared_progress_writer import DISPLAY
 
 
 class _SafeConsole(Console):

@@ -8,14 +8,14 @@ from collections.abc import Iterable, Sequence
 from rich.console import Console
 from rich.text import Text
 
+from sloth.add_options_to_hints import add_program_path
 from sloth.errors import CONSENT_CODES, ConfigError, ManyErrors, SlothError
-from sloth.hints import add_program_path
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.redaction import redact
 from sloth.model.text_formatting import make_printable
 from sloth.terminal.console import make_stderr_console
-from sloth.terminal.group_similar import MANY
 from sloth.terminal.json_view import list_individual_errors
+from sloth.terminal.merge_similar_node_lines import MANY
 from sloth.terminal.word_wrap import print_sentences
 
 _EVIDENCE = 20  # lines of a failure that stands alone

@@ -16,12 +16,12 @@ from pathlib import Path
 from typing import TextIO
 
 from sloth.errors import ManyErrors, SlothError
-from sloth.model.event import Event
+from sloth.model.progress_event_types import Event
 from sloth.model.redaction import redact
 from sloth.terminal.json_view import list_individual_errors
-from sloth.terminal.line_views import PlainView
-from sloth.terminal.output_history import OutputHistory
-from sloth.terminal.progress import Phase
+from sloth.terminal.plain_json_and_log_output import PlainView
+from sloth.terminal.progress_model import Phase
+from sloth.terminal.track_shown_messages import OutputHistory
 
 _SPEC_POSITION = re.compile(r"(?P<file>[^:]+\.ya?ml):(?P<line>\d+)(?::(?P<column>\d+))?")
 _MAX_ANNOTATIONS = 10  # annotations of one step that GitHub shows

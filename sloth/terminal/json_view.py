@@ -9,7 +9,7 @@ from dataclasses import asdict, is_dataclass
 from typing import Any
 
 from sloth.errors import CONSENT_CODES, ConfigError, ManyErrors, SlothError, flat
-from sloth.model.guessable_secrets import has_guessable_secret
+from sloth.model.mask_guessable_secrets import has_guessable_secret
 from sloth.model.secret import mask
 
 API_VERSION = "sloth.dev/v1"
@@ -35,7 +35,7 @@ def _describe_error(error: SlothError) -> dict[str, object]:
     """Return an error's JSON form. The detail counts as program output, except for a confirmation prompt or a spec problem."""
     if not has_guessable_secret() or error.code in CONSENT_CODES or error.code.startswith("config/"):
         return error.as_dict()
-    from sloth.model.program_output import quote_output
+    from sloth.model.withhold_program_output import quote_output
 
     return {**error.as_dict(), "detail": quote_output(error.detail)}
 

@@ -16,11 +16,11 @@ from rich.spinner import Spinner
 from rich.table import Table
 from rich.text import Text
 
-from sloth.model.event import UPLOAD, Activity, Event
-from sloth.terminal.display import ACTIVITY, DISPLAY
-from sloth.terminal.line_views import PlainView
-from sloth.terminal.output_history import WARNING, OutputHistory, unify_warning
-from sloth.terminal.progress import Item, NodeProgress, Phase, Progress, format_duration
+from sloth.model.progress_event_types import UPLOAD, Activity, Event
+from sloth.terminal.plain_json_and_log_output import PlainView
+from sloth.terminal.progress_model import Item, NodeProgress, Phase, Progress, format_duration
+from sloth.terminal.shared_progress_writer import ACTIVITY, DISPLAY
+from sloth.terminal.track_shown_messages import WARNING, OutputHistory, unify_warning
 from sloth.terminal.word_wrap import print_sentences
 
 _ROWS = 16  # nodes shown at once, less on a low terminal; the rest is counted

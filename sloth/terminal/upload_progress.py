@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from sloth.model.event import TRANSFER, UPLOAD, Event, EventListener
+from sloth.model.progress_event_types import TRANSFER, UPLOAD, Event, EventListener
 from sloth.model.text_formatting import describe_transfer
 
 

@@ -20,11 +20,11 @@ from urllib.parse import parse_qsl, urlsplit
 
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
-from sloth.testing.kube_request_handlers import ParsedRequest, Reply, handle_request
-from sloth.testing.kube_state import State
+from sloth.testing.fake_kube_object_store import State
+from sloth.testing.fake_kube_request_handlers import ParsedRequest, Reply, handle_request
 
 if TYPE_CHECKING:
-    from sloth.testing.kube_http2 import Http2Connection
+    from sloth.testing.fake_kube_http2 import Http2Connection
 
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
 TOKEN = "fake-token-0123456789"  # noqa: S105  of a server that lives in a test
@@ -94,9 +94,9 @@ class FakeKube:
 
     def serve_stream(self, sock: socket.socket, pod: bytes, target: str, protocol: str, cut: int) -> None:
         """Serve one stream to a pod, after the connection has been upgraded."""
-        from sloth.testing import kube_streams
+        from sloth.testing import fake_kube_exec_portforward
 
-        kube_streams.serve_stream(sock, target, protocol, cut)
+        fake_kube_exec_portforward.serve_stream(sock, target, protocol, cut)
 
     def __enter__(self) -> FakeKube:
         self._thread.start()
@@ -168,7 +168,7 @@ class _Handler(BaseHTTPRequestHandler):
         if chosen != "h2":
             super().handle()
             return
-        from sloth.testing.kube_http2 import Http2Connection
+        from sloth.testing.fake_kube_http2 import Http2Connection
 
         spoken = Http2Connection(self.connection, self._stream_answer)
         self.of.conversations.append(spoken)
@@ -203,23 +203,23 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _upgrade(self, headers: dict[str, str], cut: int) -> None:
         """Upgrade the connection to a pod stream, if the pod exists and the server knows the user."""
-        from sloth.testing import kube_streams
+        from sloth.testing import fake_kube_exec_portforward
 
         self.close_connection = True
         path, _, _ = self.path.partition("?")
         found = self.of.answer("GET", path.rpartition("/")[0], headers, b"")
         if self.of.requests:
             self.of.requests[-1] = ("GET", self.path)
-        protocol = kube_streams.choose_protocol(headers, self.of.protocols)
+        protocol = fake_kube_exec_portforward.choose_protocol(headers, self.of.protocols)
         if found.status == 200 and not protocol:
             found = Reply(400, b"unable to upgrade: no protocol in common", {})
-        if found.status == 200 and (why := kube_streams.check_container(found.body, self.path)):
+        if found.status == 200 and (why := fake_kube_exec_portforward.check_container(found.body, self.path)):
             found = Reply(400, why, {"Content-Type": "application/json"})
         assert isinstance(found.body, bytes)  # noqa: S101  a pod or a Status
         if found.status != 200:
             self._whole(found, found.body, -1)
             return
-        self.wfile.write(kube_streams.build_upgrade_response(headers, protocol))
+        self.wfile.write(fake_kube_exec_portforward.build_upgrade_response(headers, protocol))
         self.of.serve_stream(self.connection, found.body, self.path, protocol, cut)
 
     do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = _serve

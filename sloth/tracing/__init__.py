@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
-from sloth.model.commands import SERVERS
-from sloth.model.tracing import is_tracing_requested
+from sloth.model.cli_command_catalogue import SERVERS
+from sloth.model.detect_tracing_enabled import is_tracing_requested
 
 if TYPE_CHECKING:
     from sloth.kube.telemetry.observer import Observer

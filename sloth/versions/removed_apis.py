@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from sloth.model.versions import minor
+from sloth.model.kubernetes_version_rules import minor
 
 
 @dataclass(frozen=True, kw_only=True)

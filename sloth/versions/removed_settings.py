@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from sloth.model.kubernetes_version_rules import format_minor_version, minor, parse_version_numbers
 from sloth.model.spec import ClusterSpec
-from sloth.model.versions import format_minor_version, minor, parse_version_numbers
 from sloth.versions.removed_apis import list_dropped_apis
 
 

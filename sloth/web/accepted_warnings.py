@@ -18,9 +18,9 @@ from datetime import UTC, date, datetime, timedelta
 from pydantic import BaseModel, Field, ValidationError
 
 from sloth.errors import SlothError
-from sloth.files.paths import data_dir
-from sloth.fleet.permitted_lists import API_TIMEOUT
-from sloth.fleet.scope import Scope
+from sloth.files.data_and_cache_directories import data_dir
+from sloth.fleet.list_permitted_objects import API_TIMEOUT
+from sloth.fleet.request_scope import Scope
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.non_api_changes import describe_change, log_change

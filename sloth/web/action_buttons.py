@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from pydantic import BaseModel, Field
 
-from sloth.fleet import access_review
+from sloth.fleet import authorize_sloth_operations
 from sloth.fleet.plans.actions import ACTIONS
-from sloth.fleet.plans.nodes import BY_API
 from sloth.fleet.plans.plan import Plan
+from sloth.fleet.plans.plan_node_maintenance import BY_API
 from sloth.fleet.plans.propose import make_plan, sanitize_line
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube import Resource
 from sloth.kube.losses import Loss
 from sloth.model.change import Mend
@@ -58,7 +58,9 @@ async def list_buttons(scope: Scope, resource: Resource, namespace: str, name: s
     if resource.full_name == "nodes":
         is_own = scope.cluster.source == "record"
         may_operate = (
-            await access_review.is_allowed(scope.actor, scope.client, "create", "nodes") if is_own else "edit" in allowed
+            await authorize_sloth_operations.is_allowed(scope.actor, scope.client, "create", "nodes")
+            if is_own
+            else "edit" in allowed
         )
         allowed += BY_API if may_operate else ()
     return allowed

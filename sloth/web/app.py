@@ -16,14 +16,14 @@ from limits.strategies import FixedWindowRateLimiter
 from starlette.exceptions import HTTPException
 
 from sloth import __version__
-from sloth.web import metrics
+from sloth.web import prometheus_exporter
+from sloth.web.extend_openapi_schema import Api
 from sloth.web.failures import Failure, register_error_handlers
-from sloth.web.login.stream_expiry import StreamExpiryMiddleware
-from sloth.web.openapi import Api
+from sloth.web.login.close_streams_on_logout import StreamExpiryMiddleware
 from sloth.web.route_dependencies import enforce_request_limits
 from sloth.web.routes import PRIVATE, PUBLIC
 from sloth.web.security_middleware import Guard
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 STATIC = Path(__file__).parent / "static"
 _FAILURES: dict[int | str, dict[str, Any]] = {
@@ -54,14 +54,14 @@ def create_app(server: Server) -> FastAPI:
     app.state.server, app.state.limiter, app.state.sockets = server, FixedWindowRateLimiter(MemoryStorage()), Counter()
     app.add_middleware(StreamExpiryMiddleware, logins=server.logins, stopping=server.stopping)
     app.add_middleware(Guard, origins=server.origins, logins=server.logins, base_path=server.base_path)
-    app.state.metrics = metrics.Metrics()
-    app.add_middleware(metrics.MetricsMiddleware, metrics=app.state.metrics)
+    app.state.metrics = prometheus_exporter.Metrics()
+    app.add_middleware(prometheus_exporter.MetricsMiddleware, metrics=app.state.metrics)
     register_error_handlers(app)
     for router in PUBLIC:
         app.include_router(router, prefix="/api", responses=_FAILURES)
     for router in PRIVATE:
         app.include_router(router, prefix="/api", responses=_FAILURES, dependencies=[Depends(enforce_request_limits)])
-    app.include_router(metrics.router, responses=_FAILURES, dependencies=[Depends(enforce_request_limits)])
+    app.include_router(prometheus_exporter.router, responses=_FAILURES, dependencies=[Depends(enforce_request_limits)])
     app.mount("/static", StaticFiles(directory=STATIC))
     app.add_api_route("/{path:path}", _serve_page, include_in_schema=False)
     return app

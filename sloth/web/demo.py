@@ -15,7 +15,7 @@ from sloth.errors import SlothError
 from sloth.files.atomic_write import create_file
 from sloth.fleet import ClusterManager
 from sloth.kube import Connection
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 
 
 @contextmanager

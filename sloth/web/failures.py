@@ -17,9 +17,9 @@ from sloth import errors
 from sloth.errors import InternalError, ManyErrors, SlothError
 from sloth.kube import ApiError
 from sloth.model.redaction import redact
-from sloth.runtime.error_report import as_failure
+from sloth.runtime.show_errors import as_failure
 from sloth.terminal.json_view import format_json_envelope, list_individual_errors
-from sloth.web.login.team_errors import explain_api_rejection, hide_server_details
+from sloth.web.login.redact_errors_for_team import explain_api_rejection, hide_server_details
 
 MAX_BODY_BYTES = 8 << 20  # bytes
 _THEN_VALIDATE = ", then run `sloth validate`"

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 from typing import Literal
 
-from sloth.fleet import access_review
+from sloth.fleet import authorize_sloth_operations
 from sloth.kube import AsyncClient
-from sloth.web.callers import Caller
+from sloth.web.caller_and_session_types import Caller
 
 Verb = Literal["get", "list", "create", "delete"]
-Subject = access_review.Subject
+Subject = authorize_sloth_operations.Subject
 # Every pair that a route asks for. docs/reference/web-ui.md says what each allows.
 VERBS: dict[Subject, tuple[Verb, ...]] = {
     "addons": ("list", "create"),
@@ -27,7 +27,7 @@ VERBS: dict[Subject, tuple[Verb, ...]] = {
 
 
 async def is_allowed(caller: Caller, client: AsyncClient, verb: Verb, subject: Subject) -> bool:
-    return await access_review.is_allowed(caller.actor, client, verb, subject)
+    return await authorize_sloth_operations.is_allowed(caller.actor, client, verb, subject)
 
 
 async def list_allowed_verbs(caller: Caller, client: AsyncClient) -> dict[str, list[str]]:
@@ -40,4 +40,4 @@ async def list_allowed_verbs(caller: Caller, client: AsyncClient) -> dict[str, l
 
 async def require_permission(caller: Caller, client: AsyncClient, verb: Verb, subject: Subject) -> None:
     """Raise SlothError unless the caller may use `verb` on `subject`."""
-    await access_review.require_permission(caller.actor, client, verb, subject)
+    await authorize_sloth_operations.require_permission(caller.actor, client, verb, subject)

@@ -10,18 +10,18 @@ from functools import partial
 from pydantic import BaseModel, Field
 
 from sloth.errors import KubernetesError, SlothError
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.fleet.changes.draft import Action, Draft, Outcome, Source, Step
-from sloth.fleet.changes.fields import FieldChange
-from sloth.fleet.changes.history import ChangeHistory
-from sloth.fleet.changes.merge import strip_server_fields
+from sloth.fleet.changes.list_changed_fields import FieldChange
+from sloth.fleet.changes.three_way_merge import strip_server_fields
+from sloth.fleet.changes.undo_history import ChangeHistory
 from sloth.fleet.plans.app_settings import SettingsChange, find_settings_change, looks_secret, unescape_value
-from sloth.fleet.plans.app_workloads import identify_app_workload
 from sloth.fleet.plans.confirmation_name import choose_typed_name
-from sloth.fleet.plans.previews import Previews, compute_digest
+from sloth.fleet.plans.identify_app_workloads import identify_app_workload
 from sloth.fleet.plans.risks import describe_spec_conflict
-from sloth.fleet.scope import Scope
-from sloth.kube.applying.redact_secrets import mask_secret_values
+from sloth.fleet.plans.store_previewed_changes import Previews, compute_digest
+from sloth.fleet.request_scope import Scope
+from sloth.kube.applying.extract_and_encrypt_secrets import mask_secret_values
 from sloth.kube.losses import Loss
 
 _UNFOLDED = 2**30

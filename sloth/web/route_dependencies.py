@@ -15,12 +15,12 @@ from pydantic import BaseModel, Field
 from starlette.requests import HTTPConnection
 
 from sloth.fleet import ClusterInfo
-from sloth.fleet.scope import Scope, open_scope
+from sloth.fleet.request_scope import Scope, open_scope
 from sloth.kube import AsyncClient
-from sloth.web.callers import CURRENT_CALLER, Caller
+from sloth.web.caller_and_session_types import CURRENT_CALLER, Caller
 from sloth.web.failures import Refusal, build_not_logged_in_error
 from sloth.web.read_only import require_read_only_request
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 T = TypeVar("T")
 DEFAULT_LIMIT, MAX_LIMIT = 500, 5000

@@ -14,9 +14,9 @@ from starlette.requests import HTTPConnection
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from sloth.errors import SlothError
-from sloth.model.guessable_secrets import work_for_member
+from sloth.model.mask_guessable_secrets import work_for_member
 from sloth.web.failures import MAX_BODY_BYTES, Refusal, build_error_response, build_too_large_error
-from sloth.web.login.logins import Logins
+from sloth.web.login.identify_caller import Logins
 
 # Trusted Types make the browser refuse `innerHTML`, so no text of a cluster can become markup. The nonce is for the style
 # elements that the editor and the terminal create.

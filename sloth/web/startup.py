@@ -15,14 +15,20 @@ from urllib.parse import urlsplit
 import uvicorn
 
 from sloth.fleet import ClusterManager
-from sloth.model.options import Options
-from sloth.web.addresses import format_origin, list_local_hostnames, open_listening_socket, parse_listen_address, parse_public_url
+from sloth.model.common_command_options import Options
 from sloth.web.app import create_app
 from sloth.web.demo import start_demo
-from sloth.web.login.logins import Logins
-from sloth.web.login.running_servers import find_running_server, register_running_server
-from sloth.web.login.store import get_ui_directory
-from sloth.web.server import Server
+from sloth.web.listen_address_and_hostnames import (
+    format_origin,
+    list_local_hostnames,
+    open_listening_socket,
+    parse_listen_address,
+    parse_public_url,
+)
+from sloth.web.login.find_running_ui_server import find_running_server, register_running_server
+from sloth.web.login.identify_caller import Logins
+from sloth.web.login.user_session_database import get_ui_directory
+from sloth.web.shared_server_state import Server
 
 
 @dataclass(frozen=True)
@@ -121,8 +127,8 @@ def serve_owner(
 
 def serve_team(options: Options, settings: TeamSettings, announce: Announce, *, read_only: bool = False) -> None:
     """Serve until a signal comes. Raises SlothError."""
-    from sloth.web.login import certificate as tls  # not for the owner, whose page must appear quickly
-    from sloth.web.login.team import configure_team
+    from sloth.web.login import server_tls_certificate as tls
+    from sloth.web.login.configure_team_mode import configure_team
 
     port, host = parse_listen_address(settings.listen or "")
     origin, base_path = parse_public_url(settings.url) if settings.url else ("", "")

@@ -1,4 +1,4 @@
-# Keeps each domain with its owner. sloth/applications/domain_ownership.py fills in the two variables that describe the cluster.
+# Keeps each domain with its owner. sloth/applications/enforce_domain_ownership.py fills in the two variables that describe the cluster.
 # The rules are explained in docs/reference/domains.md.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.runtime import price_list
+from sloth.runtime import fetch_cloud_prices
 
 
 def server_type(name, price):
@@ -17,4 +17,4 @@ def isolated(tmp_path, monkeypatch):
     monkeypatch.delenv("SLOTH_STATE", raising=False)
     types = [server_type("cx23", "3.65"), server_type("cx33", "7.30"), server_type("cx43", "14.60")]
     answer = {"server_types": types, "pricing": {"currency": "EUR"}}
-    monkeypatch.setattr(price_list, "_fetch_price_page", lambda *_: answer)
+    monkeypatch.setattr(fetch_cloud_prices, "_fetch_price_page", lambda *_: answer)

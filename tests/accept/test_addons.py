@@ -19,7 +19,7 @@ from tools.accept.probes import USES, AddonCheck
 from tools.accept.run import main
 from tools.accept.spec import apply_settings, read_first_spec
 
-COVERS = ("sloth/cluster/down_action.py",)
+COVERS = ("sloth/cluster/delete_cluster.py",)
 
 CHECKED = [name for name, entry in ENTRIES.items() if entry.use]
 FACTS = {"image": "busybox", "worker1": "work-1", "worker2": "work-2", "spare": ""}

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from tests.accept.reports import SITE_STEPS, STEPS, list_steps, read_cluster_name, read_report
 from tests.e2e.cluster import Bed
 from tests.e2e.postgres_image import write_official_archive

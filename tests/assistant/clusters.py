@@ -1,6 +1,6 @@
 """Nodes and pods for analytics, as the API has them."""
 
-from sloth.analytics.cluster_snapshot import PRICE_ANNOTATION, build_snapshot
+from sloth.analytics.node_and_pod_model import PRICE_ANNOTATION, build_snapshot
 
 READY = [{"type": "Ready", "status": "True"}]
 HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"

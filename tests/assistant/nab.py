@@ -16,8 +16,8 @@ from pathlib import Path
 from statistics import linear_regression, median
 
 from sloth.analytics.anomalies import MIN_DAYS, find_anomalies
+from sloth.analytics.parse_usage_history import DAY, HOUR
 from sloth.analytics.runaway_growth import find_runaway_growth
-from sloth.analytics.usage_history import DAY, HOUR
 
 
 class Recording:

@@ -5,10 +5,10 @@ import os
 import shutil
 import subprocess
 
-from sloth.analytics.usage_history import SPAN, parse_histories
-from sloth.analytics.usage_samples import Samples, Selection
+from sloth.analytics.parse_usage_history import SPAN, parse_histories
+from sloth.analytics.resample_usage_for_graphs import Samples, Selection
 from sloth.node_setup.file_templates import HOSTING
-from sloth.node_setup.metrics_history import FOLDER, ask_history, ask_samples
+from sloth.node_setup.install_metrics_recorder import FOLDER, ask_history, ask_samples
 
 MIB = 1 << 20
 START = 20_000 * 86400 + 3600

@@ -14,12 +14,12 @@ from pathlib import Path
 
 from sloth.assistant.object_lookup import find_builtin_resource
 from sloth.fleet.cluster_sources import ClusterInfo
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube import AsyncClient
-from sloth.model.options import Options
-from sloth.testing import kube_logs
+from sloth.model.common_command_options import Options
+from sloth.testing import fake_kube_pod_logs
+from sloth.testing.fake_kube_request_handlers import Reply
 from sloth.testing.kube import FakeKube
-from sloth.testing.kube_request_handlers import Reply
 
 FILE = Path(__file__).with_name("recorded.json.gz")
 _KINDS = (
@@ -86,7 +86,7 @@ class Recorded(FakeKube):
     def write_log(self, namespace, pod, text, container="app", previous=False):
         self.state.logs.pop((namespace, pod, container, previous), None)
         lines = [f"{line}\n" for line in text.splitlines()]
-        kube_logs.write_log_lines(self.state, pod, *lines, namespace=namespace, container=container, previous=previous)
+        fake_kube_pod_logs.write_log_lines(self.state, pod, *lines, namespace=namespace, container=container, previous=previous)
 
     def answer(self, method, target, headers, body):
         return super().answer(method, target, headers, body) if not self.forbidden(target) else Reply(403, b"{}")

@@ -11,11 +11,11 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from sloth.assistant.model.chat import ModelChat
-from sloth.assistant.model.settings import Model
+from sloth.assistant.model.choose_llm_and_shared_data import Model
+from sloth.assistant.model.tool_calling_loop import ModelChat
 from sloth.fleet import ClusterManager
-from sloth.fleet.scope import open_scope
-from sloth.model.options import Options
+from sloth.fleet.request_scope import open_scope
+from sloth.model.common_command_options import Options
 
 
 @dataclass

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from sloth.fleet import cluster_sources
-from sloth.fleet.plans import commands
+from sloth.fleet.plans import run_sloth_subprocess
 from sloth.kube import Connection
 from sloth.model.secret import Secret
-from sloth.runtime import api_access
+from sloth.runtime import connect_kubernetes_client
 from tests.web import toys
 
 SPEC = """# The shop's cluster.
@@ -100,7 +100,7 @@ def connect(patch, server, folder, token):
     """Have a real API server, whose files are in that folder, be the toy cluster's. Also for the processes of `sloth approve`."""
     authority = Path(folder, "certs/apiserver.crt").read_bytes()
     real = Connection(server, ca=authority, token=Secret(token), tls_server_name="kubernetes.default.svc", name="demo")
-    patch.setattr(api_access, "connection", lambda *_, **__: real)
+    patch.setattr(connect_kubernetes_client, "connection", lambda *_, **__: real)
     patch.setattr(cluster_sources, "connect_to_record", lambda *_, **__: real)
     patch.setenv("REAL_API", json.dumps([server, str(folder), token]))
 
@@ -109,7 +109,7 @@ def run_commands_on_toys(world, patch):
     """`sloth approve` starts sloth as a process."""
     patch.setenv("TOYS", json.dumps({"folder": str(world.directory), "kind": "plain"}))
     patch.setenv("PYTHONPATH", str(toys.ROOT))
-    patch.setattr(commands, "PROGRAM", (sys.executable, "-m", __name__))
+    patch.setattr(run_sloth_subprocess, "PROGRAM", (sys.executable, "-m", __name__))
 
 
 if __name__ == "__main__":

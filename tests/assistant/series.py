@@ -7,8 +7,8 @@ import sys
 from dataclasses import dataclass, field
 from itertools import combinations
 
-from sloth.analytics.forecast import HORIZON, forecast_time_to_limit
-from sloth.analytics.usage_history import DAY
+from sloth.analytics.forecast_time_to_limit import HORIZON, forecast_time_to_limit
+from sloth.analytics.parse_usage_history import DAY
 
 SHAPES = ("growth", "steps", "clean-ups", "weekly rhythm", "gaps", "resized disk", "change of pace", "mixed")
 NOISES = ("normal", "heavy tails", "correlated", "random walk")

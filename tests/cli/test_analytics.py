@@ -8,26 +8,26 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.analytics.usage_history import DAY, HOUR
+from sloth.analytics.parse_usage_history import DAY, HOUR
 from sloth.assistant.insights import cluster_data, prices
+from sloth.assistant.insights.build_requested_report import Question, build_report
 from sloth.assistant.insights.cluster_data import Evidence
-from sloth.assistant.insights.report_requests import Question, build_report
-from sloth.fleet.scope import open_owner_scope
+from sloth.fleet.request_scope import open_owner_scope
 from sloth.kube import Client
-from sloth.model.cloud import Catalogue, Size
-from sloth.model.options import Options
+from sloth.model.cloud_plugin_types import Catalogue, Size
+from sloth.model.common_command_options import Options
 from sloth.terminal.charts import ASCII, draw_columns
 from sloth.testing.kube import FakeKube
 from tests.assistant.clusters import container, node, pod
 from tests.web.overview import put
 
 COVERS = (
-    "sloth/cli/analytics.py",
+    "sloth/cli/forecast_cost_suggest_commands.py",
     "sloth/cli/analytics_output.py",
     "sloth/assistant/insights",
     "sloth/terminal/charts.py",
     "sloth/operations/history",
-    "sloth/runtime/price_list.py",
+    "sloth/runtime/fetch_cloud_prices.py",
 )
 
 pytestmark = pytest.mark.usefixtures("api")
@@ -223,7 +223,9 @@ def test_cost_asks_a_cloud_that_charges_by_the_hour(sloth, monkeypatch, hourly, 
         {"x": {"code": "eu-central-1", "name": "F"}},
         {"regions": {"F": {"x": {"Instance Type": place["size"], "price": hourly}}}},
     )
-    monkeypatch.setattr("sloth.runtime.price_list._fetch_price_page", lambda cloud, url, variable: answer["/Linux/" in url])
+    monkeypatch.setattr(
+        "sloth.runtime.fetch_cloud_prices._fetch_price_page", lambda cloud, url, variable: answer["/Linux/" in url]
+    )
     assert told in " ".join(sloth("cost").stdout.split())
 
 

@@ -6,8 +6,8 @@ import os
 
 import pytest
 
-from sloth.operations.audit.api_log import NodeLog, merge_logs
 from sloth.operations.audit.filters import AuditFilter
+from sloth.operations.audit.query_api_server_log import NodeLog, merge_logs
 from tests.observe.nodes import keep_logs
 
 COVERS = ("sloth/operations/audit",)

@@ -6,13 +6,13 @@ import pytest
 import typer.main
 
 from sloth.cli.main import app
-from sloth.cluster.up_action import bring_up
-from sloth.model.author import find_author, format_user_agent, parse_user_agent, person
-from sloth.runtime import audit
-from sloth.runtime.command import ClusterCommand
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.model.identify_change_author import find_author, format_user_agent, parse_user_agent, person
+from sloth.runtime import write_audit_log
+from sloth.runtime.cli_command import ClusterCommand
 from tests.cli.test_destructive import BY_APPROVAL, DESTRUCTIVE, KEEPING, READING, USERS_OWN, split
 
-COVERS = ("sloth/runtime/audit.py", "sloth/runtime/run_events.py", "sloth/model/author.py")
+COVERS = ("sloth/runtime/write_audit_log.py", "sloth/runtime/run_event_bus.py", "sloth/model/identify_change_author.py")
 ACTIONS = {"GITHUB_ACTIONS": "true", "GITHUB_ACTOR": "ana", "GITHUB_REPOSITORY": "acme/shop", "GITHUB_RUN_ID": "17"}
 GITLAB = {"GITLAB_CI": "true", "GITLAB_USER_LOGIN": "ana", "CI_PROJECT_PATH": "acme/shop", "CI_PIPELINE_ID": "17"}
 
@@ -29,8 +29,8 @@ def test_only_commands_that_change_nothing_are_left_out():
         micro generate service, micro generate handler, micro generate client
     """)
     with_own_entries = BY_APPROVAL | {"kubeconfig", "propose"} | {name for name in KEEPING if name.startswith("ui ")}
-    assert {name for name in commands if not audit.is_logged(name)} == READING | local | with_own_entries
-    for name in filter(audit.is_logged, commands):
+    assert {name for name in commands if not write_audit_log.is_logged(name)} == READING | local | with_own_entries
+    for name in filter(write_audit_log.is_logged, commands):
         command = typer.main.get_command(app)
         for word in name.split():
             command = command.get_command(typer.Context(command), word)

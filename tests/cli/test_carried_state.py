@@ -10,23 +10,23 @@ import pytest
 import yaml
 
 from sloth.backup.state_entries import record_after_delete, with_keys, with_merged_keys, without_private_keys
-from sloth.cluster.takeover import newest_state, update_imported_files
+from sloth.cluster.takeover import fetch_newest_state, update_imported_files
 from sloth.cluster.takeover.merge_spec import merge_spec, render_spec
 from sloth.config.load import load
 from sloth.errors import Interrupted
-from sloth.model.record import Record
 from sloth.model.run_history import MAX_RUNS, RunHistory
-from sloth.runtime.state_sync.catch_up import is_descendant
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.state_sync.adopt_newer_replica import is_descendant
 from sloth.runtime.state_sync.replica_format import make_replica_header
-from sloth.state import crypt
+from sloth.state import aes_gcm_file_format
 from tests.search.volumes.shop import Shop
 from tests.unit.backup.material import keys
 from tests.unit.commands import toy_state
 
 COVERS = (
     "sloth/cluster/takeover",
-    "sloth/operations/backup/lost_cluster.py",
-    "sloth/runtime/state_sync/catch_up.py",
+    "sloth/operations/backup/prepare_lost_cluster_restore.py",
+    "sloth/runtime/state_sync/adopt_newer_replica.py",
     "sloth/runtime/state_sync/replica_format.py",
     "sloth/runtime/state_sync/replica_checks.py",
     "sloth/model/run_history.py",
@@ -69,7 +69,7 @@ def lose_laptop(shop):
 @pytest.fixture
 def shop(monkeypatch):
     """Its spec, files and nodes have changed between the export and the backup."""
-    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)
+    monkeypatch.setattr(aes_gcm_file_format, "_SCRYPT_COST", 1 << 4)
     with Shop() as made:
         ship(settings="1", retired="1")
         edit("  pools:", "  addons: [{name: site, path: deploy}]\n  pools:")
@@ -127,7 +127,7 @@ def test_edits_survive_a_restore_that_is_killed_before_each_write(shop, monkeypa
         monkeypatch.setattr(module, name, write)
 
     kill_once(update_imported_files, "replace_file")
-    kill_once(newest_state, "write_import_note")
+    kill_once(fetch_newest_state, "write_import_note")
     assert [shop.run(RESTORE).exit_code for _ in range(4)] == [130] * 4
     assert shop.run(RESTORE, kill_when=lambda _: bool(shop.world.living())).exit_code == 130
     must(shop, RESTORE)

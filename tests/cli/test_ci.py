@@ -11,14 +11,14 @@ from sloth.cli.main import app
 from tests.cli.conftest import SCHEMA
 
 COVERS = (
-    "sloth/cluster/markdown_summary.py",
-    "sloth/cluster/summary_file.py",
+    "sloth/cluster/render_ci_job_summary.py",
+    "sloth/cluster/append_markdown_summary.py",
     "sloth/cluster/plan_command.py",
     "sloth/cluster/up_command.py",
     "sloth/cluster/plan_file.py",
-    "sloth/runtime/run_command.py",
-    "sloth/runtime/terminal_user.py",
-    "sloth/runtime/run_events.py",
+    "sloth/runtime/execute_and_print_outcome.py",
+    "sloth/runtime/terminal_prompts_and_progress.py",
+    "sloth/runtime/run_event_bus.py",
 )
 
 

@@ -8,26 +8,26 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts.lock_file import lock_digest, read_lock
-from sloth.contracts import ssh_config
+from sloth.contracts import read_user_ssh_config
 from sloth.errors import ConnectError, StateError
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
-from sloth.node_setup.host_inventory import format_owner_line
-from sloth.phases import host_ownership, host_setup
+from sloth.node_setup.track_and_undo_host_changes import format_owner_line
+from sloth.phases import apply_custom_host_setup, host_ownership
 from sloth.registry import provider
-from sloth.runtime.terminal_user import TerminalUser
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
 from sloth.ssh.keys import generate_key_pair
 from tests.cli.test_two_computers import Computer, describe
 
 COVERS = (
     "sloth/runtime/state_sync",
-    "sloth/runtime/state_sync/first_fetch.py",
-    "sloth/runtime/state_sync/user_key_marker.py",
-    "sloth/runtime/state_sync/control_plane_pins.py",
+    "sloth/runtime/state_sync/fetch_state_from_cluster.py",
+    "sloth/runtime/state_sync/remember_ssh_key_access.py",
+    "sloth/runtime/state_sync/pin_control_plane_in_lock.py",
     "sloth/runtime/fetch_state.py",
-    "sloth/runtime/newest_record.py",
+    "sloth/runtime/load_newest_state.py",
     "sloth/phases/host_ownership.py",
-    "sloth/cluster/down_action.py",
+    "sloth/cluster/delete_cluster.py",
 )
 
 ADMIT = f'  host: {{authorizedKeys: ["{generate_key_pair("bob").public.strip()}"]}}\n'
@@ -41,8 +41,8 @@ class Team:
         self.is_admitted, self.revoked, self.logins = True, [], []
         self._open = world.open
         monkeypatch.setattr(world, "open", self.open)
-        monkeypatch.setattr(host_setup, "has_setup", lambda *_: False)
-        monkeypatch.setattr(ssh_config, "_query_ssh_config", _Unconfigured())
+        monkeypatch.setattr(apply_custom_host_setup, "has_setup", lambda *_: False)
+        monkeypatch.setattr(read_user_ssh_config, "_query_ssh_config", _Unconfigured())
         for name in ("data", "bob"):
             (world.directory / name).mkdir(mode=0o700)
         self.alice, self.bob = Computer(world, sloth, "data"), Computer(world, sloth, "bob")
@@ -66,7 +66,7 @@ class Team:
 class _Unconfigured:
     """In place of `ssh -G`, which would read the configuration of whoever runs the tests."""
 
-    __call__ = staticmethod(ssh_config.default_config)
+    __call__ = staticmethod(read_user_ssh_config.default_config)
 
     def cache_clear(self):
         pass

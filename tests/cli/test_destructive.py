@@ -7,7 +7,12 @@ import pytest
 
 from tests.cli.test_shared_flags import COMMANDS
 
-COVERS = ("sloth/runtime/destructive_commands.py", "sloth/model/commands.py", "sloth/model/dry_run.py", "sloth/cli/main.py")
+COVERS = (
+    "sloth/runtime/destructive_command_dry_run.py",
+    "sloth/model/cli_command_catalogue.py",
+    "sloth/model/dry_run_report.py",
+    "sloth/cli/main.py",
+)
 
 
 def split(text):

@@ -11,14 +11,14 @@ import typer
 from typer.main import get_command
 from typer.testing import CliRunner
 
-from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.subcommand_lookup import load_subcommand_modules
 from sloth.cli.main import app
 from sloth.errors import UsageError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 from sloth.operations.audit import filters
-from sloth.runtime.command import subcommand
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.duration_option import DurationOption
 
 COVERS = ("sloth/runtime/duration_option.py", "sloth/model/durations.py")

@@ -5,13 +5,13 @@ import json
 import pytest
 
 from sloth.cli.kube.command import run as run_kube
-from sloth.runtime.empty_targets import TARGET_OPTIONS
+from sloth.runtime.refuse_empty_option_values import TARGET_OPTIONS
 from sloth.testing.kube import FakeKube
 from tests.cli.test_destructive import DESTRUCTIVE
 from tests.cli.test_shared_flags import COMMANDS
 from tests.kube.world import kubeconfig
 
-COVERS = ("sloth/runtime/empty_targets.py", "sloth/runtime/command.py")
+COVERS = ("sloth/runtime/refuse_empty_option_values.py", "sloth/runtime/cli_command.py")
 
 # The options of these commands whose empty value selects no other target.
 SETTINGS = """

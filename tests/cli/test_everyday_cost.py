@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.demo.server import DemoKube
+from sloth.demo.fake_api_server import DemoKube
 from sloth.kube.audit import reading
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.audit.actions import show_entries
 from sloth.operations.audit.filters import AuditFilter
 from tools.bench.everyday import open_home, write_deploys
@@ -18,7 +18,7 @@ COVERS = (
     "tools/bench/everyday.py",
 )  # fmt: skip
 
-ENGINE = ("sloth.phases", "sloth.runtime.context", "sloth.engine.runner", "paramiko", "rich", "cryptography")
+ENGINE = ("sloth.phases", "sloth.runtime.run_context", "sloth.engine.phase_runner", "paramiko", "rich", "cryptography")
 REPORT = "import atexit, sys\natexit.register(lambda: print('\\n', *sys.modules))\n"
 
 

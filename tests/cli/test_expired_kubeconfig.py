@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.contracts.api import read_expiry, with_expiry
+from sloth.contracts.kubernetes_api_protocol import read_expiry, with_expiry
 
-COVERS = ("sloth/runtime/api_access.py", "sloth/runtime/api_transport.py")
+COVERS = ("sloth/runtime/connect_kubernetes_client.py", "sloth/runtime/kube_transport_for_phases.py")
 
 
 @pytest.mark.parametrize(("year", "is_replaced"), [(2020, True), (2999, False)])

@@ -6,9 +6,14 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.config.reference_page import render_spec_reference
+from sloth.config.generate_spec_reference import render_spec_reference
 
-COVERS = ("sloth/cli/explain.py", "sloth/cli/help.py", "sloth/config/describe_field.py", "sloth/config/reference_page.py")
+COVERS = (
+    "sloth/cli/explain_code_or_spec_field.py",
+    "sloth/cli/help.py",
+    "sloth/config/describe_field.py",
+    "sloth/config/generate_spec_reference.py",
+)
 
 
 def explain(*words):

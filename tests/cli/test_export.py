@@ -11,10 +11,10 @@ import pytest
 import yaml
 
 from sloth.model.node import Login
-from sloth.operations.export import formats, ssh_files
+from sloth.operations.export import render_node_inventories, ssh_files
 from tests import tools
 
-COVERS = ("sloth/operations/export", "sloth/state/record_diff.py")
+COVERS = ("sloth/operations/export", "sloth/state/diff_revisions.py")
 
 
 def read(*words, **settings):
@@ -121,7 +121,7 @@ def test_ssh_reads_the_way_through_a_bastion(tmp_path, address):
     bastion = Login(node=f"bastion {address}", address=address, port=2222, user="ann@corp", host_keys=())
     login = Login(node="cp-1", address="2001:db8::2", port=22, user="root", host_keys=(), bastion=bastion)
     node = SimpleNamespace(name="cp-1", role="control-plane", mesh_address="10.90.0.1", lease=SimpleNamespace(pool="cp"))
-    cluster = formats.Cluster("rack", ((node, login),))
+    cluster = render_node_inventories.Cluster("rack", ((node, login),))
     ssh = ssh_files.write_ssh_files(tmp_path / 'a "b" 100%', cluster)
 
     def settings(*words):
@@ -131,6 +131,8 @@ def test_ssh_reads_the_way_through_a_bastion(tmp_path, address):
     assert (jump["hostname"], jump["port"], jump["user"]) == (address, "2222", "ann@corp")
     assert jump["userknownhostsfile"] == str(ssh.known_hosts)
     words = shlex.split(
-        yaml.safe_load(formats.render_ansible_inventory(cluster, None))["all"]["hosts"]["cp-1"]["ansible_ssh_common_args"]
+        yaml.safe_load(render_node_inventories.render_ansible_inventory(cluster, None))["all"]["hosts"]["cp-1"][
+            "ansible_ssh_common_args"
+        ]
     )
     assert re.sub(r"[][]", "", settings("-F", "/dev/null", *words, "host")["proxyjump"]) == f"ann@corp@{address}:2222"

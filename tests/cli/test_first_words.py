@@ -11,17 +11,17 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from sloth.cli import other_tool_aliases
-from sloth.cli.command_line import split_command_line
+from sloth.cli.find_command_in_arguments import split_command_line
 from sloth.cli.main import app
-from sloth.cli.usage_errors import explain_usage_error
+from sloth.cli.suggest_corrected_command import explain_usage_error
 from sloth.config.describe_field import describe_field
 from sloth.runtime.help_text import format_command_help
 from tools.release.manual import list_commands
 
 COVERS = (
     "sloth/cli/other_tool_aliases.py",
-    "sloth/cli/command_line.py",
-    "sloth/cli/usage_errors.py",
+    "sloth/cli/find_command_in_arguments.py",
+    "sloth/cli/suggest_corrected_command.py",
     "sloth/cli/help.py",
     "sloth/cli/root_command.py",
     "sloth/cli/main.py",
@@ -29,8 +29,8 @@ COVERS = (
     "sloth/cli/list_clusters.py",
     "sloth/cli/completion.py",
     "sloth/runtime/help_text.py",
-    "sloth/model/commands.py",
-    "sloth/config/file_kind.py",
+    "sloth/model/cli_command_catalogue.py",
+    "sloth/config/detect_spec_or_plan_file.py",
 )
 
 ROOT = get_command(app)

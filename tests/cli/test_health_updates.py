@@ -5,7 +5,7 @@ import json
 from tests.unit.commands.toy import _inspect
 from tests.unit.commands.toy_update import override
 
-COVERS = ("sloth/health/updates.py",)
+COVERS = ("sloth/health/pending_os_update_checks.py",)
 
 CASES = {
     "state=read age=60 packages=vim": [("healthy", "1 other update")],

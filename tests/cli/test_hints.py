@@ -12,20 +12,20 @@ from typer._click.exceptions import UsageError
 from typer.main import get_command
 
 from sloth import errors
-from sloth.assistant.english.tasks import read_tasks
-from sloth.cli.kube.arguments import VERBS
+from sloth.add_options_to_hints import add_cluster_option, add_selection_options, build_resume_command, wrap_in_ssh
+from sloth.assistant.english.match_everyday_task import read_tasks
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.help import overview
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.subcommand_lookup import find
 from sloth.cli.main import app
 from sloth.health.applications.verdict import Verdict
-from sloth.hints import add_cluster_option, add_selection_options, build_resume_command, wrap_in_ssh
-from sloth.model.commands import get_command_for_verb
-from sloth.model.options import Options
+from sloth.model.cli_command_catalogue import get_command_for_verb
+from sloth.model.common_command_options import Options
 from tests.command_needs import list_declared
 from tools.release.manual import list_commands
 
-COVERS = ("sloth/hints.py", "sloth/model/commands.py", "sloth/runtime/run_errors.py")
+COVERS = ("sloth/add_options_to_hints.py", "sloth/model/cli_command_catalogue.py", "sloth/runtime/add_hints_to_errors.py")
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = (

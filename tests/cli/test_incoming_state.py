@@ -10,23 +10,23 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
+from sloth.backup.query_node_volumes import KeptVolume, list_kept_volumes, with_kept_volume
 from sloth.backup.state_entries import with_keys
-from sloth.backup.volumes import KeptVolume, list_kept_volumes, with_kept_volume
 from sloth.config.load import load
 from sloth.config.schema_assembly import assemble_schema, resolve_ref
 from sloth.errors import StateError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
+from sloth.model.local_volume_types import VolumeCopy
 from sloth.model.pending_change import PendingChange
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AutoscaleSpec
-from sloth.model.volume import VolumeCopy
-from sloth.node_setup.custom.referenced_values import collect_host_values
-from sloth.runtime.spec_references import list_references
+from sloth.node_setup.custom.save_values_for_autoscaler import collect_host_values
+from sloth.runtime.list_file_and_env_references import list_references
+from sloth.runtime.state_sync.list_spec_local_actions import FIELDS, list_spec_effects
 from sloth.runtime.state_sync.local_only_data import restore_local_data
 from sloth.runtime.state_sync.replica_checks import list_new_effects
 from sloth.runtime.state_sync.replica_format import collect_applied_files, make_replica_header, pack_replica, unpack_replica
-from sloth.runtime.state_sync.spec_effects import FIELDS, list_spec_effects
 from sloth.state.export_file import Export, dump_export
 from tests.cli.test_two_computers import team  # noqa: F401
 from tests.unit.backup.material import keys
@@ -34,10 +34,10 @@ from tests.unit.backup.material import keys
 COVERS = (
     "sloth/runtime/state_sync/replica_checks.py",
     "sloth/runtime/state_sync/local_only_data.py",
-    "sloth/runtime/state_sync/spec_effects.py",
-    "sloth/runtime/state_sync/pulumi_checkpoint.py",
+    "sloth/runtime/state_sync/list_spec_local_actions.py",
+    "sloth/runtime/state_sync/inspect_pulumi_state.py",
     "sloth/runtime/state_sync/replica_format.py",
-    "sloth/runtime/spec_references.py",
+    "sloth/runtime/list_file_and_env_references.py",
 )
 
 EMPTY = Record(cluster="demo")

@@ -11,13 +11,18 @@ from typer.testing import CliRunner
 
 from sloth import registry
 from sloth.cli.main import app
-from sloth.clouds.node_identity import find_cloud
+from sloth.clouds.track_machine_cloud_identity import find_cloud
 from sloth.config.load import load
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError
-from sloth.runtime.required_secrets import require_cloud_addon_secrets
+from sloth.runtime.resolve_spec_secrets import require_cloud_addon_secrets
 
-COVERS = ("sloth/cli/init_file.py", "sloth/cli/init.py", "sloth/config/starter_addons.py", "sloth/runtime/required_secrets.py")
+COVERS = (
+    "sloth/cli/init_write_spec_file.py",
+    "sloth/cli/init.py",
+    "sloth/config/add_cloud_addons_to_new_spec.py",
+    "sloth/runtime/resolve_spec_secrets.py",
+)
 
 CLOUDS = [name for name in registry.names("providers") if find_cloud(name)]
 WITH_ADDONS = ["aws", "azure", "digitalocean", "gcp", "hcloud"]
@@ -93,7 +98,7 @@ def test_any_folder_gives_a_valid_name(enter, folder, name):
 
 @pytest.mark.parametrize(("words", "name"), [("", "shop-3"), ("shop", "shop"), ("--from -", "shop-2")])
 def test_a_known_name_is_avoided_or_pointed_out(monkeypatch, words, name):
-    monkeypatch.setattr("sloth.cli.init_file.list_cluster_names", lambda *_, **__: ["shop", "shop-2"])
+    monkeypatch.setattr("sloth.cli.init_write_spec_file.list_cluster_names", lambda *_, **__: ["shop", "shop-2"])
     done = run(f"init {words}", typed=f"{KIND}name: shop-2\n")
     assert read_spec()["metadata"]["name"] == name
     assert ("the state has a cluster" in done.stderr) == bool(words)

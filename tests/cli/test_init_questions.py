@@ -20,7 +20,7 @@ from sloth.cli.main import app
 from sloth.config.load import load
 from sloth.config.starter_specs import list_spec_templates, render_starter_spec
 
-COVERS = ("sloth/cli/init_questions.py", "sloth/runtime/price_list.py")
+COVERS = ("sloth/cli/init_questions.py", "sloth/runtime/fetch_cloud_prices.py")
 
 TOKEN = "token-k2Jx81qPz"
 PRICED = sorted(path.parent.name for path in Path(__file__).parents[2].glob("providers/*/prices.py"))

@@ -11,28 +11,28 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.addon_manager.ingress import build_ingress_facts
-from sloth.cluster.command_requirements import UP
-from sloth.cluster.down_action import DOWN
+from sloth.addon_manager.locate_ingress_controller import build_ingress_facts
+from sloth.cluster.delete_cluster import DOWN
+from sloth.cluster.up_and_plan_requirements import UP
 from sloth.config.load import load_recorded_spec
 from sloth.engine.dry_run import DryRunTransport
 from sloth.errors import ConfigError, UsageError
-from sloth.mesh.invitations.entry_node import FOLDER
-from sloth.model.command_needs import RECOVERING, Command
-from sloth.model.packet_filter import BYPASS_TEST
+from sloth.mesh.invitations.entry_node_steps import FOLDER
+from sloth.model.command_preconditions import RECOVERING, Command
+from sloth.model.detect_nftables_bypass import BYPASS_TEST
 from sloth.model.spec import AddonSpec, ClientSpec
 from sloth.operations.recover.flow import up_phases_for_repair
 from sloth.phases.kubernetes.immutable_fields import refuse_bypassed_filter, refuse_widened_reach
-from sloth.runtime.context import run_context
-from sloth.testing.contract import sample_cluster
+from sloth.runtime.run_context import run_context
+from sloth.testing.plugin_contract_checks import sample_cluster
 
 COVERS = (
-    "sloth/operations/nodes/action_invite.py",
-    "sloth/operations/nodes/command_invite.py",
-    "sloth/operations/nodes/phase_invite.py",
-    "sloth/phases/invitations.py",
+    "sloth/operations/nodes/action_invite_host.py",
+    "sloth/operations/nodes/command_invite_host.py",
+    "sloth/operations/nodes/phase_open_host_invitation.py",
+    "sloth/phases/admit_invited_hosts.py",
     "sloth/mesh/invitations",
-    "sloth/model/invitation.py",
+    "sloth/model/host_invitation.py",
     "sloth/cluster/replace_guard.py",
     "sloth/phases/kubernetes/immutable_fields.py",
 )
@@ -273,7 +273,7 @@ def test_the_next_node_takes_the_call_while_the_first_is_off(world, sloth, envel
 
 
 def test_a_private_node_takes_the_call_only_if_it_is_named(world, envelope, waiting, monkeypatch):
-    monkeypatch.setattr("sloth.operations.nodes.phase_invite.is_private", lambda _: True)
+    monkeypatch.setattr("sloth.operations.nodes.phase_open_host_invitation.is_private", lambda _: True)
     (error,) = envelope("nodes", "invite", "pi")[1]["errors"]
     assert error["code"] == "invite/no-entry" and "--via cp-1" in error["detail"]
     assert envelope("nodes", "invite", "pi", "--via", "cp-1")[0] == 0

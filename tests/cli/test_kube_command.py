@@ -8,7 +8,7 @@ import sys
 import pytest
 from typer.testing import CliRunner
 
-from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.subcommand_lookup import find, load_subcommand_modules
 from sloth.cli.main import app
@@ -17,7 +17,7 @@ from sloth.errors import UsageError
 COVERS = (
     "sloth/cli/kube/command.py",
     "sloth/cli/kube/parser.py",
-    "sloth/cli/kube/arguments.py",
+    "sloth/cli/kube/declare_subcommands.py",
     "sloth/cli/kube/subcommand_lookup.py",
     "sloth/cli/kube/help.py",
     "sloth/cli/kube/typer_command.py",
@@ -143,10 +143,10 @@ def test_completion(words, offered):
 @pytest.mark.parametrize("line", ["get pods", "logs web", "rollout status deploy/web"])
 def test_the_command_line_loads_no_typer_and_no_http_library(line):
     code = (
-        "import sys\nimport sloth.cli.entry\nfrom sloth.cli.kube.arguments import VERBS\n"
+        "import sys\nimport sloth.cli.entry\nfrom sloth.cli.kube.declare_subcommands import VERBS\n"
         "from sloth.cli.kube.command import Parser, find\n"
         f"name, rest = find({line.split()!r})\nParser(VERBS[name]).read(rest, print)\n"
-        "import sloth.kube.client, sloth.runtime.run_command\n"
+        "import sloth.kube.client, sloth.runtime.execute_and_print_outcome\n"
         "heavy = {'typer', 'pydantic', 'rich', 'httpx2', 'anyio', 'asyncio', 'jsonschema', 'subprocess', 'tempfile'}\n"
         "print(sorted(heavy & set(sys.modules)))"
     )

@@ -10,9 +10,9 @@ import pytest
 from sloth.cli.main import app
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import OidcSpec
-from sloth.operations.logins import actions, oidc
+from sloth.operations.logins import actions, oidc_kubeconfig_user
 
-COVERS = ("sloth/operations/logins", "sloth/cli/kubeconfig.py", "sloth/cli/kubeconfig_token.py")
+COVERS = ("sloth/operations/logins", "sloth/cli/kubeconfig.py", "sloth/cli/kubeconfig_credential_plugin.py")
 
 REFUSED = {
     "kubeconfig/name": [
@@ -55,10 +55,14 @@ def test_oidc_needs_a_provider(sloth, envelope):
 
 
 def test_oidc_asks_for_offered_scopes_and_has_no_client_secret(monkeypatch):
-    monkeypatch.setattr(oidc, "read_url", lambda *_, limit: json.dumps({"scopes_supported": ["openid", "groups", "phone"]}))
+    monkeypatch.setattr(
+        oidc_kubeconfig_user, "read_url", lambda *_, limit: json.dumps({"scopes_supported": ["openid", "groups", "phone"]})
+    )
     secret = Reference({"env": "X"}, lambda _: Secret("client-secret-1"))
     warnings = []
-    user = oidc.build_oidc_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth", client_secret=secret), warnings.append)
+    user = oidc_kubeconfig_user.build_oidc_user(
+        OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth", client_secret=secret), warnings.append
+    )
     assert [word for word in user["exec"]["args"] if "scope" in word] == ["--oidc-extra-scope=groups"]
     assert "client-secret" not in json.dumps(user)
     assert "secret is not in this kubeconfig" in warnings[0]
@@ -68,9 +72,9 @@ def test_oidc_provider_that_does_not_answer_is_a_warning(monkeypatch):
     def refuse(*_, limit):
         raise ConnectionRefusedError
 
-    monkeypatch.setattr(oidc, "read_url", refuse)
+    monkeypatch.setattr(oidc_kubeconfig_user, "read_url", refuse)
     warnings = []
-    user = oidc.build_oidc_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth"), warnings.append)
+    user = oidc_kubeconfig_user.build_oidc_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth"), warnings.append)
     assert user["exec"]["args"][-2:] == ["--oidc-extra-scope=email", "--oidc-extra-scope=profile"]
     assert "set spec.access.oidc.scopes" in warnings[0]
 

@@ -1,6 +1,6 @@
 """Which runs write their log where."""
 
-COVERS = ("sloth/runtime/logs.py", "sloth/runtime/run_events.py")
+COVERS = ("sloth/runtime/rotate_run_logs.py", "sloth/runtime/run_event_bus.py")
 
 
 def test_checks_keep_their_logs_apart(world, sloth):

@@ -8,21 +8,21 @@ import pytest
 import yaml
 
 from sloth.config.starter_specs import list_spec_templates
-from sloth.mesh.links_export import parse_export
-from sloth.model.phase import Say
+from sloth.mesh.export_cluster_for_linking import parse_export
+from sloth.model.phase_and_request_types import Say
 from sloth.model.spec import ClientSpec
 from sloth.phases.cluster_links import SetUpLinksAndClients
-from sloth.testing.contract import sample_cluster
+from sloth.testing.plugin_contract_checks import sample_cluster
 
 COVERS = (
     "sloth/operations/mesh",
-    "sloth/mesh/clients.py",
-    "sloth/mesh/links_export.py",
+    "sloth/mesh/wireguard_client_config.py",
+    "sloth/mesh/export_cluster_for_linking.py",
     "sloth/phases/cluster_links.py",
-    "sloth/phases/mesh/link_check.py",
-    "sloth/runtime/linked_clusters.py",
-    "sloth/cluster/down_action.py",
-    "sloth/operations/certificates/locked_out_peers.py",
+    "sloth/phases/mesh/check_linked_cluster_routes.py",
+    "sloth/runtime/read_linked_clusters.py",
+    "sloth/cluster/delete_cluster.py",
+    "sloth/operations/certificates/report_key_rotation_lockouts.py",
 )
 
 

@@ -10,19 +10,19 @@ import httpx2
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import ConnectError
-from sloth.health import node_metrics
-from sloth.model.user import User
+from sloth.health import install_node_metrics_timer
+from sloth.model.user_interaction import User
 from sloth.operations.health import metrics_server
 from sloth.operations.health.metrics_server import ClusterMetrics, serve_http
-from sloth.phases import prepare
+from sloth.phases import prepare_hosts_for_kubernetes
 
 COVERS = (
     "sloth/operations/health/metrics_command.py",
     "sloth/operations/health/metrics_server.py",
-    "sloth/health/metrics.py",
-    "sloth/health/node_metrics.py",
+    "sloth/health/prometheus_gauges.py",
+    "sloth/health/install_node_metrics_timer.py",
 )
 
 
@@ -111,10 +111,12 @@ def test_address_that_cannot_be_used_is_refused(envelope):
 
 def test_nodes_get_their_timer_only_with_the_addon(envelope, world, monkeypatch):
     envelope("up", "--yes")
-    assert not world.host("work-1").has(node_metrics.SCRIPT)
-    monkeypatch.setattr(prepare, "_has_monitoring", lambda cluster: True)
+    assert not world.host("work-1").has(install_node_metrics_timer.SCRIPT)
+    monkeypatch.setattr(prepare_hosts_for_kubernetes, "_has_monitoring", lambda cluster: True)
     assert envelope("up", "--yes")[1]["data"]["changed"] == ["cp-1", "work-1", "work-2"]
-    assert [name for name, host in world.living().items() if "backup.taken=" in host.text(node_metrics.SCRIPT)] == ["cp-1"]
+    assert [name for name, host in world.living().items() if "backup.taken=" in host.text(install_node_metrics_timer.SCRIPT)] == [
+        "cp-1"
+    ]
     assert envelope("up", "--yes")[1]["data"]["changed"] == []
-    monkeypatch.setattr(prepare, "_has_monitoring", lambda cluster: False)
+    monkeypatch.setattr(prepare_hosts_for_kubernetes, "_has_monitoring", lambda cluster: False)
     assert json.dumps(envelope("plan")[1]["data"]).count("stop reporting to the addon monitoring") >= 1

@@ -9,7 +9,12 @@ import yaml
 from sloth.config import renamed_fields
 from sloth.config.load import load_recorded_spec
 
-COVERS = ("sloth/config/migrate.py", "sloth/config/renamed_fields.py", "sloth/cli/config.py", "sloth/model/deprecation.py")
+COVERS = (
+    "sloth/config/migrate.py",
+    "sloth/config/renamed_fields.py",
+    "sloth/cli/show_and_migrate_spec.py",
+    "sloth/model/deprecation.py",
+)
 
 OLD = """# Zoë's cluster: replicas stay in comments
 ---

@@ -10,7 +10,7 @@ import pytest
 from sloth.testing import FakeMachines
 from tests.cli.test_verbs import NODE_WORDS, VERBS
 
-COVERS = ("sloth/hints.py", "sloth/runtime/run_errors.py")
+COVERS = ("sloth/add_options_to_hints.py", "sloth/runtime/add_hints_to_errors.py")
 
 PARTS = {  # groups whose verbs work on what is there
     ("down",): ["--yes"], ("state", "export"): ["demo.sloth"],

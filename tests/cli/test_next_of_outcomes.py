@@ -1,9 +1,9 @@
 """What a command that worked tells to type next has the options that say which cluster is meant."""
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.run_command import execute
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.execute_and_print_outcome import execute
 
-COVERS = ("sloth/runtime/run_command.py", "sloth/hints.py")
+COVERS = ("sloth/runtime/execute_and_print_outcome.py", "sloth/add_options_to_hints.py")
 
 
 def test_the_next_line_names_the_cluster(capsys):

@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from sloth.cluster.change import spec_edit
+from sloth.cluster.change import update_spec_file
 from sloth.errors import StateError
 from tests.screen import run_on_screen
 from tests.unit.commands.world import journal
@@ -15,21 +15,21 @@ COVERS = (
     "sloth/operations/nodes/action_add_remove.py",
     "sloth/operations/nodes/action_exec.py",
     "sloth/operations/nodes/action_list.py",
-    "sloth/operations/nodes/action_maintenance.py",
+    "sloth/operations/nodes/action_cordon_drain_reboot.py",
     "sloth/operations/nodes/command.py",
     "sloth/operations/nodes/command_add_remove.py",
     "sloth/operations/nodes/command_exec.py",
-    "sloth/operations/nodes/command_maintenance.py",
+    "sloth/operations/nodes/command_cordon_drain_reboot.py",
     "sloth/operations/nodes/flow.py",
     "sloth/operations/nodes/phase_cordon.py",
     "sloth/cluster/change",
-    "sloth/cluster/change/review.py",
+    "sloth/cluster/change/pre_change_safety_review.py",
     "sloth/cluster/replace_guard.py",
-    "sloth/cluster/spec_file.py",
+    "sloth/cluster/write_spec_and_read_drafts.py",
     "sloth/phases/run_command.py",
     "sloth/phases/nodes/leave_check.py",
     "sloth/phases/nodes/reboot.py",
-    "sloth/runtime/spec_conflicts.py",
+    "sloth/runtime/refuse_wrong_spec.py",
 )
 
 DRAIN = ("nodes", "drain", "work-1")
@@ -92,7 +92,7 @@ def test_removing_is_asked_about_with_what_it_does_to_the_spec(up, sloth):
 
 @pytest.mark.parametrize("moment", ["marked", "written"])
 def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, monkeypatch, moment):
-    real = spec_edit.write_spec_files
+    real = update_spec_file.write_spec_files
 
     def cut(texts, before):
         if moment == "written":
@@ -100,7 +100,7 @@ def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, m
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patched:
-        patched.setattr(spec_edit, "write_spec_files", cut)
+        patched.setattr(update_spec_file, "write_spec_files", cut)
         assert sloth("nodes", "remove", "work-1", "--yes").exit_code == 130
     assert up.state.load().node("work-1").leaving
     assert sloth("nodes", "remove", "work-1", "--yes").exit_code == 0
@@ -110,7 +110,7 @@ def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, m
 
 def test_up_also_finishes_a_removal_that_was_cut_off_before_the_spec_was_written(up, sloth, monkeypatch):
     with monkeypatch.context() as patched:
-        patched.setattr(spec_edit, "write_spec_files", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
+        patched.setattr(update_spec_file, "write_spec_files", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
         sloth("nodes", "remove", "work-1", "--yes")
     assert sloth("up", "--yes").exit_code == 0
     assert names(up) == ["cp-1", "work-2"]

@@ -13,22 +13,22 @@ import yaml
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.cluster.markdown_summary import escape_markdown
+from sloth.cluster.render_ci_job_summary import escape_markdown
 from sloth.config.load import load
 from sloth.errors import CredentialsError
-from sloth.fleet.remedies import repair_nodes
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.options import Options
-from sloth.model.record import NodeRecord, Record
+from sloth.fleet.find_problems_and_fixes import repair_nodes
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.operations.backup import action_prune
-from sloth.runtime.state_sync.replaced_secrets import (
+from sloth.runtime.state_sync.refuse_outdated_secrets import (
     list_replaced_secrets,
     refuse_older_revision,
     refuse_replaced_secrets,
     with_secret_digests,
 )
-from sloth.runtime.state_sync.spec_edits import (
+from sloth.runtime.state_sync.refuse_outdated_spec import (
     advise_saved_plan,
     describe_undone_edits,
     find_undone_edits,
@@ -36,18 +36,18 @@ from sloth.runtime.state_sync.spec_edits import (
     make_addon_scope,
     with_applied_edits,
 )
-from sloth.runtime.terminal_user import TerminalUser
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
 from sloth.state.lock_owner import whoami
 from sloth.state.record_json import dump_record, parse_record
 from tests.cli.test_two_computers import describe, team  # noqa: F401
 
 COVERS = (
-    "sloth/runtime/state_sync/spec_edits.py",
+    "sloth/runtime/state_sync/refuse_outdated_spec.py",
     "sloth/runtime/state_sync/spec_digests.py",
-    "sloth/runtime/state_sync/edit_origin.py",
-    "sloth/runtime/state_sync/replaced_secrets.py",
+    "sloth/runtime/state_sync/tell_revert_from_stale_spec.py",
+    "sloth/runtime/state_sync/refuse_outdated_secrets.py",
     "sloth/git/history.py",
-    "sloth/model/spec_edits.py",
+    "sloth/model/applied_spec_history.py",
     "sloth/operations/backup/action_prune.py",
 )
 

@@ -6,11 +6,11 @@ from sloth.kube.wire import Answer
 from tests.unit.commands import toy_api
 
 COVERS = (
-    "sloth/runtime/outages.py",
-    "sloth/cluster/outages.py",
-    "sloth/phases/nodes/outages.py",
-    "sloth/model/outage.py",
-    "sloth/cluster/change/review.py",
+    "sloth/runtime/predict_workload_outages.py",
+    "sloth/cluster/predict_plan_outages.py",
+    "sloth/phases/nodes/predict_workload_outages.py",
+    "sloth/model/predicted_outage_types.py",
+    "sloth/cluster/change/pre_change_safety_review.py",
     "sloth/cluster/change/confirm.py",
 )
 

@@ -12,9 +12,9 @@ from typer.testing import CliRunner
 from sloth.addon_manager.definition import catalogue
 from sloth.artifacts.http_download import Http
 from sloth.cli.main import app
+from sloth.operations.outdated.find_newer_releases import find_newer_versions
 from sloth.operations.outdated.pins import list_pins
-from sloth.operations.outdated.releases import find_newer_versions
-from sloth.runtime.spec import make_default_spec
+from sloth.runtime.load_spec_and_state import make_default_spec
 from tests.unit.artifacts.web import reply, running
 from tests.version_data import MINOR, NEWEST
 

@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.cluster.refresh import comparison
-from sloth.model import encryption
-from sloth.model.options import Options
+from sloth.cluster.refresh import compare_state_with_cluster
+from sloth.model import secrets_at_rest_key_rotation
+from sloth.model.common_command_options import Options
 from sloth.model.secret import Secret
 from sloth.operations.state import refresh
-from sloth.runtime.spec import state_of
+from sloth.runtime.load_spec_and_state import state_of
 from sloth.ssh.keys import fingerprint, generate_key_pair
 from tests.cli.conftest import next_command
 from tests.cli.test_takeover import GIVEN, cheap_keys, export_as_earlier_release, move, refusal, run, works  # noqa: F401
@@ -26,12 +26,12 @@ from tests.unit.commands.toy_state import forget_copies
 
 COVERS = (
     "sloth/cluster/refresh",
-    "sloth/cluster/imported_state.py",
+    "sloth/cluster/check_imported_state.py",
     "sloth/operations/state/refresh.py",
-    "sloth/phases/unknown_encryption_keys.py",
+    "sloth/phases/check_state_has_encryption_keys.py",
     "sloth/phases/unfinished_operations.py",
-    "sloth/operations/backup/lost_cluster.py",
-    "sloth/state/imported_files.py",
+    "sloth/operations/backup/prepare_lost_cluster_restore.py",
+    "sloth/state/remember_imported_files.py",
 )
 
 kubeadm = import_module("..encryption", type(registry.distribution("kubeadm")).__module__)
@@ -186,10 +186,10 @@ def test_existing_host_needs_its_place_and_key_in_the_spec(world, move, monkeypa
 @pytest.mark.parametrize("steps", [0, 1, 3])
 def test_newer_key_of_secrets_is_recorded_and_an_older_one_is_not(steps, world, lose_laptop, monkeypatch):
     lose_laptop()
-    first = encryption.create_initial_encryption(Secret("1" * 64))
-    newer = encryption.start_key_rotation(first, Secret("2" * 64))
+    first = secrets_at_rest_key_rotation.create_initial_encryption(Secret("1" * 64))
+    newer = secrets_at_rest_key_rotation.start_key_rotation(first, Secret("2" * 64))
     for _ in range(steps):
-        newer = encryption.advance_rotation(newer)
+        newer = secrets_at_rest_key_rotation.advance_rotation(newer)
     facts = toy._kube
     monkeypatch.setattr(toy, "_kube", lambda host: [*facts(host), "kube.encryption=digest"])
     monkeypatch.setattr(toy.Toy, "encryption_file", lambda _: "/keys", raising=False)
@@ -199,14 +199,14 @@ def test_newer_key_of_secrets_is_recorded_and_an_older_one_is_not(steps, world, 
     works("state", "refresh")
     world.host("cp-1").write("/keys", kubeadm.document(first).reveal())
     works("state", "refresh")
-    assert encryption.parse(load_record().encryption) == newer
+    assert secrets_at_rest_key_rotation.parse(load_record().encryption) == newer
 
 
-@pytest.mark.parametrize("recorded", [None, encryption.create_initial_encryption(Secret("1" * 64)).dump()])
+@pytest.mark.parametrize("recorded", [None, secrets_at_rest_key_rotation.create_initial_encryption(Secret("1" * 64)).dump()])
 def test_copied_record_without_the_key_of_secrets_needs_a_refresh(recorded, world, monkeypatch):
     works("up", "--yes")
     world.state.save(replace(world.state.load(), encryption=recorded))
-    held = encryption.create_initial_encryption(Secret("2" * 64))
+    held = secrets_at_rest_key_rotation.create_initial_encryption(Secret("2" * 64))
     digest = hashlib.sha256(held.keys["key1"].reveal().encode()).hexdigest()[:16]
     facts = toy._kube
     monkeypatch.setattr(toy, "_kube", lambda host: [*facts(host), *[f"kube.secret_keys=key1:{digest}"] * host.has("/keys")])
@@ -218,7 +218,7 @@ def test_copied_record_without_the_key_of_secrets_needs_a_refresh(recorded, worl
         assert refusal(*command.split())["code"] == "encryption/unknown-key", command
     assert list_disks(world) == disks
     works("state", "refresh")
-    assert encryption.parse(world.state.load().encryption).keys == held.keys
+    assert secrets_at_rest_key_rotation.parse(world.state.load().encryption).keys == held.keys
     works("up", "--yes")
 
 
@@ -263,7 +263,7 @@ def test_upgrade_is_proven_by_an_api_server_and_by_no_worker(world, lose_laptop,
 
 def test_node_that_no_mesh_shows_is_named(world, lose_laptop, monkeypatch):
     lose_laptop("nodes add work")
-    monkeypatch.setattr(comparison, "run_on_witnesses", lambda *_: [])  # as with Tailscale
+    monkeypatch.setattr(compare_state_with_cluster, "run_on_witnesses", lambda *_: [])  # as with Tailscale
     assert "Kubernetes also has work-3" in say("state refresh")
 
 

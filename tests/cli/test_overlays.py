@@ -7,13 +7,13 @@ import pytest
 
 from sloth.cli.kube.command import run as run_kube
 from sloth.errors import StateError
-from sloth.model.event import Event
-from sloth.model.options import Options
-from sloth.runtime.spec import load
-from sloth.runtime.terminal_user import TerminalUser
-from sloth.state.record_store import RecordStore
+from sloth.model.common_command_options import Options
+from sloth.model.progress_event_types import Event
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
+from sloth.state.store_base_class import RecordStore
 
-COVERS = ("sloth/runtime/overlays.py", "sloth/runtime/spec_location.py", "sloth/config/environments.py")
+COVERS = ("sloth/runtime/spec_overlay_checks.py", "sloth/runtime/spec_location.py", "sloth/config/apply_environment_overlays.py")
 
 MORE = "spec: {pools: [{name: work, count: 3}]}\n"
 

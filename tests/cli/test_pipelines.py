@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.model.options import Outcome
-from sloth.model.outage import Downtime, Outages
-from sloth.model.volume import Volume
+from sloth.model.common_command_options import Outcome
+from sloth.model.local_volume_types import Volume
+from sloth.model.predicted_outage_types import Downtime, Outages
 from tests.cli.pipeline import Pipeline
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures

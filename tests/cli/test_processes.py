@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.hints import _find_program_name, add_program_path
+from sloth.add_options_to_hints import _find_program_name, add_program_path
 
-COVERS = ("sloth/cli/entry.py", "sloth/cli/completion.py", "sloth/__main__.py", "sloth/runtime/run_command.py")
+COVERS = ("sloth/cli/entry.py", "sloth/cli/completion.py", "sloth/__main__.py", "sloth/runtime/execute_and_print_outcome.py")
 
 SLOTH = Path(sys.executable).with_name("sloth")
 

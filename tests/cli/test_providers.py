@@ -10,11 +10,11 @@ import yaml
 from sloth import registry
 from sloth.cli.providers import describe_provider, format_provider, list_providers, show_provider, summarize_provider
 from sloth.config.load import load_recorded_spec
-from sloth.contracts.cloud import Abilities, Credential
+from sloth.contracts.cloud_plugin_base import Abilities, Credential
 from sloth.errors import UsageError
 from sloth.install_hints import suggest_extra_install
-from sloth.model.cloud import Quota
-from sloth.model.options import Options
+from sloth.model.cloud_plugin_types import Quota
+from sloth.model.common_command_options import Options
 from tests.unit.clouds.toy import TOY, ToyCloud, catalogue
 
 COVERS = ("sloth/cli/providers.py",)

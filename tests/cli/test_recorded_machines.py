@@ -5,21 +5,21 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds import public_address
-from sloth.clouds.firewall_access import with_auto_cidr
+from sloth.clouds import detect_own_public_ip
+from sloth.clouds.resolve_firewall_sources import with_auto_cidr
 from sloth.errors import CredentialsError
 from sloth.model.node import Machine, Profile
-from sloth.model.recorded_machine import dump_machine, parse_machine
+from sloth.model.serialize_machine import dump_machine, parse_machine
 from sloth.registry import provider
-from sloth.runtime import machines
+from sloth.runtime import create_provider_adapter
 from sloth.testing import FakeMachines
 
 COVERS = (
-    "sloth/runtime/recorded_machines.py",
-    "sloth/runtime/machines.py",
-    "sloth/runtime/firewall_access.py",
-    "sloth/model/recorded_machine.py",
-    "sloth/cluster/change/review.py",
+    "sloth/runtime/machines_from_state.py",
+    "sloth/runtime/create_provider_adapter.py",
+    "sloth/runtime/allow_own_ip_in_firewall.py",
+    "sloth/model/serialize_machine.py",
+    "sloth/cluster/change/pre_change_safety_review.py",
 )
 
 SPEC = """apiVersion: sloth.dev/v1
@@ -41,9 +41,9 @@ def found_at(cloud, world, sloth, monkeypatch):
     world.spec.write_text(SPEC.replace("CLOUD", cloud).replace("SIZE", example["size"]).replace("LOCATION", example["location"]))
     world.machines.preflight = lambda new, *_: {name: {"size": example["size"], "location": example["location"]} for name in new}
     monkeypatch.setattr(registry, "provider", provider)
-    monkeypatch.setattr(public_address, "public_address", lambda: "198.51.100.8/32")
+    monkeypatch.setattr(detect_own_public_ip, "public_address", lambda: "198.51.100.8/32")
     with monkeypatch.context() as equipped:
-        equipped.setattr(machines, "cloud_machines", lambda *_, **__: world.machines)
+        equipped.setattr(create_provider_adapter, "cloud_machines", lambda *_, **__: world.machines)
         done = sloth("up", "-y")
         assert done.exit_code == 0, done.output
         world.state.save(with_auto_cidr(world.state.load(), cloud, "198.51.100.7/32"))
@@ -74,8 +74,8 @@ def test_a_plugin_that_finds_no_login_counts_as_missing_but_a_rejected_one_fails
             raise CredentialsError(code, "no way in", hint="log in")
 
     found_at("aws", world, sloth, monkeypatch)
-    monkeypatch.setattr(type(provider("aws")), "name_login", lambda *_: machines.DEFAULT_LOGIN)
-    monkeypatch.setattr(machines, "cloud_machines", lambda *_, **__: Refusing())
+    monkeypatch.setattr(type(provider("aws")), "name_login", lambda *_: create_provider_adapter.DEFAULT_LOGIN)
+    monkeypatch.setattr(create_provider_adapter, "cloud_machines", lambda *_, **__: Refusing())
     assert sloth("nodes", "list").exit_code == exit_code
 
 

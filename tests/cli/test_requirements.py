@@ -8,13 +8,13 @@ from sloth import registry
 from sloth.errors import MachinesError
 from sloth.pulumi import cli_binary, plugins
 from sloth.registry import provider
-from sloth.runtime import context, requirements
-from sloth.runtime.missing_requirements import ensure_cloud_requirements
-from sloth.runtime.terminal_user import TerminalUser
+from sloth.runtime import check_local_requirements, run_context
+from sloth.runtime.report_missing_requirements import ensure_cloud_requirements
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
 
 COVERS = (
-    "sloth/runtime/requirements.py",
-    "sloth/runtime/missing_requirements.py",
+    "sloth/runtime/check_local_requirements.py",
+    "sloth/runtime/report_missing_requirements.py",
     "sloth/operations/doctor/cloud_checks.py",
     "sloth/operations/doctor/fixes.py",
 )
@@ -57,12 +57,12 @@ def fetched(world, monkeypatch):
     monkeypatch.delenv("HCLOUD_TOKEN", raising=False)
     monkeypatch.setitem(sys.modules, "pulumi_hcloud", None)
     monkeypatch.setattr(registry, "provider", provider)
-    monkeypatch.setattr(context, "ensure_cloud_requirements", ensure_cloud_requirements)
-    monkeypatch.setattr(context, "with_offered_minor", go_on)
-    monkeypatch.setattr(requirements, "find_install_command", lambda _: "pip install sdk")
-    monkeypatch.setattr(requirements, "_run_installer", install_sdk)
-    monkeypatch.setattr(requirements, "install_pulumi_cli", install_tool)
-    monkeypatch.setattr(requirements, "install_plugin", lambda *_, **__: done.append("plugin"))
+    monkeypatch.setattr(run_context, "ensure_cloud_requirements", ensure_cloud_requirements)
+    monkeypatch.setattr(run_context, "with_offered_minor", go_on)
+    monkeypatch.setattr(check_local_requirements, "find_install_command", lambda _: "pip install sdk")
+    monkeypatch.setattr(check_local_requirements, "_run_installer", install_sdk)
+    monkeypatch.setattr(check_local_requirements, "install_pulumi_cli", install_tool)
+    monkeypatch.setattr(check_local_requirements, "install_plugin", lambda *_, **__: done.append("plugin"))
     monkeypatch.setattr(plugins, "is_plugin_available", lambda *_: "plugin" in done)
     monkeypatch.setattr("sloth.operations.doctor.checks._ALWAYS", ())
     monkeypatch.setattr("sloth.operations.doctor.checks._LAST", ())
@@ -113,5 +113,5 @@ def test_a_password_manager_is_not_asked_for_a_check(fetched, world, sloth):
 
 def test_a_failed_installer_is_quoted():
     with pytest.raises(MachinesError) as caught:
-        requirements._run_installer("sh -c 'echo no index >&2; exit 1'")
+        check_local_requirements._run_installer("sh -c 'echo no index >&2; exit 1'")
     assert (caught.value.code, caught.value.detail) == ("doctor/fix-failed", "no index")

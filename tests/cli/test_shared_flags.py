@@ -4,14 +4,14 @@ import pytest
 from typer.main import get_command
 
 from sloth.cli.main import app
-from sloth.model import flags
-from sloth.runtime.flags import SharedFlag
+from sloth.model import shared_cli_flag_names
+from sloth.runtime.shared_cli_flags import SharedFlag
 from tests.kube.verbs import parsers
 from tools.release.manual import list_commands
 
-COVERS = ("sloth/runtime/flags.py", "sloth/model/flags.py")
+COVERS = ("sloth/runtime/shared_cli_flags.py", "sloth/model/shared_cli_flag_names.py")
 
-IDEAS = [value for value in vars(flags).values() if isinstance(value, tuple)]
+IDEAS = [value for value in vars(shared_cli_flag_names).values() if isinstance(value, tuple)]
 COMMANDS = {name: command for name, command in list_commands(get_command(app), "sloth") if name != "sloth kube"}
 # Words of these ideas, in a spelling that nobody should add.
 LOOKALIKES = ("data-loss", "lose-", "dry", "-secrets", "assume-yes", "no-confirm")
@@ -34,14 +34,14 @@ def test_shared_flag_has_the_one_declaration(name):
         idea = next((idea for idea in IDEAS if set(idea) & set(spellings)), None)
         if idea:
             assert tuple(option.opts) == idea
-            assert isinstance(declarations[option.name], SharedFlag), f"declare {idea[0]} with sloth.runtime.flags"
+            assert isinstance(declarations[option.name], SharedFlag), f"declare {idea[0]} with sloth.runtime.shared_cli_flags"
         else:
             assert not [word for word in spellings if any(part in word for part in LOOKALIKES)]
 
 
 def test_verbs_of_kube_take_every_spelling_of_consent():
     for parser in parsers().values():
-        for idea in (flags.DATA_LOSS, flags.YES):
+        for idea in (shared_cli_flag_names.DATA_LOSS, shared_cli_flag_names.YES):
             assert set(idea) & set(parser.flags) in (set(), set(idea))
 
 

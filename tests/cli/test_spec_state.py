@@ -12,23 +12,23 @@ import sloth as package
 from sloth.backup.state_entries import get_keyring
 from sloth.cli.main import app
 from sloth.errors import StateError
-from sloth.model.commands import SERVERS, list_ineffective_options
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.cli_command_catalogue import SERVERS, list_ineffective_options
+from sloth.model.common_command_options import Options
 from sloth.model.run_history import RunHistory
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.load_spec_and_state import list_cluster_names, state_address, state_of
 from sloth.runtime.pulumi import read_pulumi_state, write_pulumi_state
-from sloth.runtime.spec import list_cluster_names, state_address, state_of
 from sloth.state.backends import open_state_store
-from sloth.state.record_store import RecordStore
+from sloth.state.store_base_class import RecordStore
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 
 COVERS = (
     "sloth/runtime/state_move.py",
-    "sloth/runtime/spec.py",
-    "sloth/runtime/spec_conflicts.py",
-    "sloth/state/move_pointer.py",
-    "sloth/state/record_store.py",
+    "sloth/runtime/load_spec_and_state.py",
+    "sloth/runtime/refuse_wrong_spec.py",
+    "sloth/state/moved_state_pointer.py",
+    "sloth/state/store_base_class.py",
     "sloth/state/backends.py",
 )
 
@@ -239,7 +239,7 @@ def test_import_leaves_a_pointer_that_older_releases_refuse(world, local, must, 
     team, old = f"file://{world.directory}/team", world.state
     must(f"state import demo.sloth --state {team}")
     assert state_address(Options(), "demo") == team
-    monkeypatch.setattr("sloth.state.record_store.read_pointer", lambda _: "")
+    monkeypatch.setattr("sloth.state.store_base_class.read_pointer", lambda _: "")
     for use in (old.load, lambda: old.restore(Record(cluster="demo"))):
         with pytest.raises(StateError) as caught:
             use()

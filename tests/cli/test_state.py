@@ -7,12 +7,17 @@ import pytest
 
 from sloth.errors import StateError
 from sloth.model.secret import known_values
-from sloth.state import crypt
-from sloth.state.record_store import KEPT_REVISIONS
+from sloth.state import aes_gcm_file_format
+from sloth.state.store_base_class import KEPT_REVISIONS
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 
-COVERS = ("sloth/operations/state", "sloth/state/record_store.py", "sloth/state/rekey.py", "sloth/state/secrets_provider.py")
+COVERS = (
+    "sloth/operations/state",
+    "sloth/state/store_base_class.py",
+    "sloth/state/rekey.py",
+    "sloth/state/select_encryption_key.py",
+)
 
 PASSPHRASE = "some words that are mine"
 
@@ -20,7 +25,7 @@ PASSPHRASE = "some words that are mine"
 @pytest.fixture(params=["local", "file", "s3"])
 def place(request, world, monkeypatch):
     """Where the records of a test are; the address, which is in $SLOTH_STATE too."""
-    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)  # stretching is not what is tested here
+    monkeypatch.setattr(aes_gcm_file_format, "_SCRYPT_COST", 1 << 4)  # stretching is not what is tested here
     monkeypatch.setenv("SLOTH_PASSPHRASE", PASSPHRASE)
     url = ""
     if request.param == "file":
@@ -209,8 +214,8 @@ def test_who_goes_back_behind_a_nodes_host_key_is_told(place, sloth, envelope):
 
 
 def test_what_another_run_works_on_is_not_changed(place, world, sloth, envelope):
-    from sloth.model.options import Options
-    from sloth.runtime.spec import state_of
+    from sloth.model.common_command_options import Options
+    from sloth.runtime.load_spec_and_state import state_of
 
     sloth("up")
     sloth("state", "export", "demo.sloth")

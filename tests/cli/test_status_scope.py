@@ -2,7 +2,7 @@
 
 import yaml
 
-COVERS = ("sloth/operations/health/table.py", "sloth/operations/health/problem_summary.py")
+COVERS = ("sloth/operations/health/print_command_output.py", "sloth/operations/health/problem_summary.py")
 
 
 def test_the_name_of_the_api_is_not_passed_off_as_checked(world, sloth, envelope):

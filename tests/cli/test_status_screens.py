@@ -4,7 +4,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.backup.drill import action as drill
 from sloth.terminal.console import stdout
 from sloth.terminal.word_wrap import print_sentences
@@ -13,10 +13,10 @@ from tests.degraded_cluster.world import DegradedCluster, build
 from tests.screen import open_screen, run_on_screen
 
 COVERS = (
-    "sloth/operations/health/table.py",
+    "sloth/operations/health/print_command_output.py",
     "sloth/operations/health/problem_summary.py",
-    "sloth/operations/upgrade/table.py",
-    "sloth/operations/backup/table.py",
+    "sloth/operations/upgrade/print_upgrade_plan.py",
+    "sloth/operations/backup/print_command_output.py",
     "sloth/operations/nodes/command.py",
     "sloth/cluster/change/result_text.py",
 )

@@ -6,9 +6,9 @@ import pytest
 
 from sloth.errors import MachinesError, UsageError
 from sloth.model.plan import MachineRequest
-from sloth.runtime.api_access import list_api_endpoints
+from sloth.runtime.connect_kubernetes_client import list_api_endpoints
 
-COVERS = ("sloth/operations/power", "sloth/phases/machines/outdated_machines.py", "sloth/runtime/stopped_nodes.py")
+COVERS = ("sloth/operations/power", "sloth/phases/machines/outdated_machines.py", "sloth/runtime/warn_about_stopped_nodes.py")
 
 
 @pytest.fixture

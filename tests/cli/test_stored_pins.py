@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.artifacts.artifact_list_json_format import parse_index
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.index_format import parse_index
-from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.mirror_layout import Variant
 from sloth.config.load import load as load_spec
-from sloth.contracts.artifact_delivery import deliver
-from sloth.model.artifact import Need
+from sloth.contracts.artifact_install_steps import deliver
+from sloth.model.node_binary_and_image_types import Need
 from sloth.runtime.applied_spec import with_applied_addons
 from tests.unit.commands import toy
 
-COVERS = ("sloth/runtime/cluster_pins.py", "sloth/operations/health/phase_drift.py")
+COVERS = ("sloth/runtime/keep_lock_pins_in_state.py", "sloth/operations/health/phase_drift.py")
 
 NEEDS = tuple(
     Need(name=name, version=toy.VERSION, kind="binary", path=f"/usr/local/bin/{name}", url=f"http://127.0.0.1:1/{name}")

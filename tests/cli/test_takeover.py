@@ -10,22 +10,22 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from sloth.backup.confirmed_retention import is_imported_retention
+from sloth.backup.defer_lowered_retention import is_imported_retention
 from sloth.backup.state_entries import with_backup_location, with_keys
 from sloth.cli.main import app
 from sloth.errors import StateError
-from sloth.model.command_needs import STRICT
-from sloth.model.join_tokens import JoinTokens
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.command_preconditions import STRICT
+from sloth.model.common_command_options import Options
+from sloth.model.join_token_rotation import JoinTokens
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret, known_values
-from sloth.operations.autoscaler.unfinished_work import require_no_unfinished_work
-from sloth.operations.state.export_import import mark_imported
+from sloth.operations.autoscaler.check_unfinished_operations import require_no_unfinished_work
+from sloth.operations.state.export_import_files_and_notes import mark_imported
 from sloth.phases.unfinished_operations import refuse_if_blocked
 from sloth.runtime.backup_export import find_export_gap
-from sloth.runtime.spec import load
-from sloth.runtime.terminal_user import TerminalUser
-from sloth.state import crypt
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
+from sloth.state import aes_gcm_file_format
 from tests.cli.conftest import next_command
 from tests.unit.backup.material import keys
 from tests.unit.commands import restore_flow
@@ -36,15 +36,15 @@ from tests.unit.state.test_kms import new_key
 COVERS = (
     "sloth/operations/state",
     "sloth/runtime/backup_export.py",
-    "sloth/runtime/spec_files.py",
-    "sloth/cluster/imported_state.py",
+    "sloth/runtime/collect_spec_for_export.py",
+    "sloth/cluster/check_imported_state.py",
     "sloth/state/export_file.py",
-    "sloth/state/last_export.py",
-    "sloth/state/imported_files.py",
-    "sloth/model/export_gap.py",
-    "sloth/backup/confirmed_retention.py",
+    "sloth/state/remember_last_export.py",
+    "sloth/state/remember_imported_files.py",
+    "sloth/model/outdated_state_export.py",
+    "sloth/backup/defer_lowered_retention.py",
     "sloth/phases/unfinished_operations.py",
-    "sloth/operations/autoscaler/unfinished_work.py",
+    "sloth/operations/autoscaler/check_unfinished_operations.py",
 )
 
 WORDS = "Grüße aus dem Keller"
@@ -53,7 +53,7 @@ GIVEN = {"SLOTH_EXPORT_PASSPHRASE": WORDS}
 
 @pytest.fixture(autouse=True)
 def cheap_keys(monkeypatch):
-    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)
+    monkeypatch.setattr(aes_gcm_file_format, "_SCRYPT_COST", 1 << 4)
     monkeypatch.setattr("sloth.operations.state.first_backup_key.generate_backup_keys", lambda _: keys())
 
 
@@ -383,7 +383,7 @@ def test_reminder_comes_with_backups_and_lasts_until_a_current_export_opens_else
     monkeypatch.setenv("SLOTH_PASSPHRASE", WORDS)
     for kind, is_elsewhere in (("ext4", False), ("9p", False), ("nfs4", True)):
         mounts = [(Path("/"), "nfs"), (world.directory.resolve(), kind), (world.directory / "share", "nfs")]
-        monkeypatch.setattr("sloth.files.mounts.list_mounts", mounts.copy)
+        monkeypatch.setattr("sloth.files.detect_network_file_system.list_mounts", mounts.copy)
         assert (find_export_gap(shared, record) is None) == is_elsewhere
     assert find_export_gap(replace(shared, state="s3://bucket/a"), record) is None
     assert find_export_gap(replace(shared, state="s3://bucket/a?endpoint=http://127.0.0.1:9000"), record).kind == "missing"

@@ -4,12 +4,12 @@ import os
 
 import pytest
 
+from sloth.add_options_to_hints import add_selection_options
 from sloth.errors import TooSlow
-from sloth.hints import add_selection_options
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.timeout_factor import VARIABLE, get_timeout_factor, with_larger_factor
 
-COVERS = ("sloth/model/timeout_factor.py", "sloth/runtime/command.py")
+COVERS = ("sloth/model/timeout_factor.py", "sloth/runtime/cli_command.py")
 
 
 @pytest.mark.parametrize("value", ["0", "0.5", "-2", "101", "nan", "inf", "3x", "1,5"])

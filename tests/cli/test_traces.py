@@ -9,13 +9,13 @@ import pytest
 
 from sloth import tracing
 from sloth.engine import shell
-from sloth.engine.step_spans import add_step_spans
+from sloth.engine.step_tracing_spans import add_step_spans
+from sloth.model.node_step_types import Ask, Do, Result
 from sloth.model.secret import Secret, known_values
-from sloth.model.step import Ask, Do, Result
 from sloth.testing.kube import FakeKube
 from tests.observe.collector import attributes, collecting
 
-COVERS = ("sloth/tracing", "sloth/engine/step_spans.py", "sloth/model/tracing.py")
+COVERS = ("sloth/tracing", "sloth/engine/step_tracing_spans.py", "sloth/model/detect_tracing_enabled.py")
 
 ERROR = 2  # Status.STATUS_CODE_ERROR
 PARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -122,7 +122,7 @@ def test_missing_extra_is_said_once(sloth, collector, monkeypatch):
 
 def test_nothing_is_imported_unless_asked_for(world):
     program = (
-        "import sys, sloth.cluster.up_action, sloth.runtime.api_transport, sloth.cli.main as main\n"
+        "import sys, sloth.cluster.create_or_update_cluster, sloth.runtime.kube_transport_for_phases, sloth.cli.main as main\n"
         "main.app(['validate'], standalone_mode=False)\n"
         "assert not [name for name in sys.modules if name.startswith('opentelemetry')]"
     )
@@ -132,7 +132,7 @@ def test_nothing_is_imported_unless_asked_for(world):
 
 def test_requests_of_sloth_kube_are_spans(sloth, collector, monkeypatch):
     with FakeKube() as server:
-        monkeypatch.setattr("sloth.runtime.clusters.Fleet.resolve", lambda *_: server.connection)
+        monkeypatch.setattr("sloth.runtime.list_and_connect_clusters.Fleet.resolve", lambda *_: server.connection)
         done = sloth("kube", "create", "secret", "generic", "db", "--from-literal=password=open-sesame")
     assert done.exit_code == 0, done.output
     assert ("sloth kube create secret generic", "create secrets") in [path for path, _ in collector.paths()]
@@ -148,7 +148,7 @@ def test_server_has_a_trace_for_each_run_that_changes_something(collector):
 
 
 def test_steps_have_the_durations_that_the_node_reports(collector, monkeypatch):
-    monkeypatch.setattr("sloth.engine.step_spans.time", type("Clock", (), {"time": staticmethod(lambda: 110.0)}))
+    monkeypatch.setattr("sloth.engine.step_tracing_spans.time", type("Clock", (), {"time": staticmethod(lambda: 110.0)}))
     title = f"log in with {Secret('open-sesame-7').reveal()}"
     pairs = [(Do(title=title, run="x"), Result(seconds=6.0)), (Do(title="fail", run="x"), Result(exit=1, seconds=3.0))]
     with tracing.trace_command("up", pytest.fail):

@@ -8,32 +8,32 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster import unrecorded_nodes
+from sloth.cluster import check_nodes_missing_in_state
 from sloth.errors import StateError
-from sloth.model.phase import Each
-from sloth.model.record import Record
-from sloth.model.step import Put, script_from_steps
+from sloth.model.node_step_types import Put, script_from_steps
+from sloth.model.phase_and_request_types import Each
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.nodes.action_exec import EXEC
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load
-from sloth.runtime.state_sync import node_lock
-from sloth.runtime.state_sync.catch_up import describe_divergence
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import run_context
+from sloth.runtime.state_sync import lock_between_computers
+from sloth.runtime.state_sync.adopt_newer_replica import describe_divergence
 from sloth.runtime.state_sync.replica_format import unpack_replica
 from sloth.state.backends import open_state_store
 from tests.unit.commands import toy, toy_state
 
 COVERS = (
     "sloth/runtime/state_sync",
-    "sloth/runtime/state_sync/node_guard.py",
-    "sloth/runtime/state_sync/guard.py",
-    "sloth/runtime/state_sync/node_lock.py",
-    "sloth/runtime/state_sync/catch_up.py",
-    "sloth/runtime/restart.py",
-    "sloth/runtime/newest_record.py",
-    "sloth/runtime/context.py",
+    "sloth/runtime/state_sync/compare_and_update_replicas.py",
+    "sloth/runtime/state_sync/outdated_state_guard.py",
+    "sloth/runtime/state_sync/lock_between_computers.py",
+    "sloth/runtime/state_sync/adopt_newer_replica.py",
+    "sloth/runtime/rerun_after_state_update.py",
+    "sloth/runtime/load_newest_state.py",
+    "sloth/runtime/run_context.py",
     "sloth/node_setup/state_copy.py",
-    "sloth/cluster/unrecorded_nodes.py",
+    "sloth/cluster/check_nodes_missing_in_state.py",
     "sloth/model/run_history.py",
 )
 
@@ -155,7 +155,7 @@ def test_sleeping_laptop_is_overtaken_with_all_that_it_had_saved(world, team, mo
         expire_lock(world)
         desktop.must("nodes cordon work-1")
         with monkeypatch.context() as patch:
-            patch.setattr(node_lock.NodeLock, "is_overdue", True)
+            patch.setattr(lock_between_computers.NodeLock, "is_overdue", True)
             write_file(context, "/third")
     assert caught.value.code == "state/lock-lost" and not world.host("work-1").has("/third")
     assert desktop.record.commit == "saved before the second change"
@@ -212,7 +212,7 @@ def test_node_that_was_joined_by_hand_stops_nothing_and_costs_an_idle_up_no_ques
     members = toy._members
     monkeypatch.setattr(toy, "_members", lambda host: [*members(host), "by-hand"])
     laptop.must("nodes add work --yes")
-    monkeypatch.setattr(unrecorded_nodes, "read_peers", lambda _: pytest.fail("the peers were read"))
+    monkeypatch.setattr(check_nodes_missing_in_state, "read_peers", lambda _: pytest.fail("the peers were read"))
     laptop.must("up")
 
 

@@ -7,28 +7,28 @@ from itertools import combinations
 import pytest
 import typer.main
 
+from sloth.backup.query_node_volumes import KeptVolume, with_kept_volume
 from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
-from sloth.backup.volumes import KeptVolume, with_kept_volume
 from sloth.cli.main import app
 from sloth.errors import SlothError, UsageError
-from sloth.model.command_needs import STRICT, Command
+from sloth.model.command_preconditions import STRICT, Command
+from sloth.model.local_volume_types import VolumeCopy
 from sloth.model.os_updates import UpdateProgress
 from sloth.model.secret import Secret
-from sloth.model.volume import VolumeCopy
 from sloth.operations.backup.action_schedule import _SCHEDULE
 from sloth.operations.recover.actions import _SELF_HEALING
 from sloth.phases.unfinished_operations import find_blocker, refuse_if_blocked
-from sloth.runtime import context
-from sloth.runtime.spec import load
+from sloth.runtime import run_context
+from sloth.runtime.load_spec_and_state import load
 from tests.command_needs import declared
 
 COVERS = (
     "sloth/phases/unfinished_operations.py",
     "sloth/health/unfinished_operations.py",
-    "sloth/model/commands.py",
-    "sloth/runtime/context.py",
-    "sloth/model/command_needs.py",
-    "sloth/cluster/command_requirements.py",
+    "sloth/model/cli_command_catalogue.py",
+    "sloth/runtime/run_context.py",
+    "sloth/model/command_preconditions.py",
+    "sloth/cluster/up_and_plan_requirements.py",
     "sloth/operations/backup/command_requirements.py",
 )
 
@@ -142,7 +142,7 @@ def attempt(sloth, monkeypatch):
         return "" if "the gate was passed" in output else output
 
     assert sloth("up").exit_code == 0
-    monkeypatch.setattr(context, "prepare_deliveries", stop)
+    monkeypatch.setattr(run_context, "prepare_deliveries", stop)
     yield run
     sloth("--version")  # or the fixture `sloth` would type the last hint
 

@@ -8,18 +8,18 @@ import pytest
 
 from sloth import registry
 from sloth.errors import ConnectError, StepError
-from sloth.model.step import Do
+from sloth.model.node_step_types import Do
 from tests.unit.commands import toy
 from tests.unit.commands.test_swap import peers
 
 COVERS = (
     "sloth/phases/unreachable.py",
-    "sloth/phases/nodes/catch_up.py",
+    "sloth/phases/nodes/apply_missed_changes.py",
     "sloth/phases/require_all_nodes.py",
     "sloth/cluster/unreachable_nodes.py",
-    "sloth/cluster/up_action.py",
+    "sloth/cluster/create_or_update_cluster.py",
     "sloth/runtime/skipped_nodes.py",
-    "sloth/phases/mesh/revoked_access.py",
+    "sloth/phases/mesh/track_pending_revocations.py",
 )
 
 KEY = base64.b64encode(bytes(range(32))).decode()

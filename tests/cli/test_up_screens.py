@@ -11,15 +11,15 @@ from sloth.backup.names import MARK
 from sloth.backup.state_entries import with_backup_location
 from sloth.backup.storage import DirectoryLocation
 from sloth.errors import StateError
-from sloth.model.record import Record
-from sloth.model.step import Put
+from sloth.model.node_step_types import Put
+from sloth.model.saved_cluster_state import Record
 from sloth.node_setup.systemd_unit import Unit, list_restarted_units
-from sloth.testing.contract import sample_cluster
+from sloth.testing.plugin_contract_checks import sample_cluster
 from tests.screen import run_on_screen
 
 COVERS = (
     "sloth/cluster/plan_overview.py",
-    "sloth/cluster/plan_details.py",
+    "sloth/cluster/collect_plan_display_details.py",
     "sloth/cluster/up_command.py",
     "sloth/cluster/down_command.py",
     "sloth/cluster/change/result_text.py",

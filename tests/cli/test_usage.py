@@ -7,10 +7,10 @@ import shlex
 import pytest
 
 COVERS = (
-    "sloth/runtime/spec.py",
-    "sloth/runtime/command.py",
+    "sloth/runtime/load_spec_and_state.py",
+    "sloth/runtime/cli_command.py",
     "sloth/cli/forwarded_arguments.py",
-    "sloth/runtime/forwarded_arguments.py",
+    "sloth/runtime/detect_misread_options.py",
 )
 
 WIDE = {"COLUMNS": "200"}

@@ -13,32 +13,32 @@ from sloth import errors
 from sloth.cli.main import app
 from sloth.cluster.plan_action import EXIT_CODE_CHANGES
 from sloth.errors import CredentialsError, MachinesError, SlothError
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.node import Login
-from sloth.model.options import Options, Outcome
 from sloth.model.severity import Severity
 from sloth.operations.doctor import actions as doctoring
 from sloth.operations.doctor.checks import Finding
-from sloth.runtime.run_command import execute
-from sloth.ssh import session as ssh
+from sloth.runtime.execute_and_print_outcome import execute
+from sloth.ssh import step_batch_session as ssh
 from sloth.testing import FakeMachines
 from tests.unit.commands import toy
 from tests.version_data import NEWEST
 
 COVERS = (
     "sloth/cli/main.py",
-    "sloth/cli/config.py",
+    "sloth/cli/show_and_migrate_spec.py",
     "sloth/cli/kubeconfig.py",
     "sloth/cli/ssh.py",
     "sloth/cli/validate.py",
     "sloth/cluster/up_command.py",
     "sloth/cluster/plan_command.py",
     "sloth/cluster/down_command.py",
-    "sloth/cluster/down_action.py",
-    "sloth/runtime/command.py",
-    "sloth/runtime/run_command.py",
-    "sloth/runtime/error_report.py",
-    "sloth/runtime/spec.py",
-    "sloth/runtime/terminal_user.py",
+    "sloth/cluster/delete_cluster.py",
+    "sloth/runtime/cli_command.py",
+    "sloth/runtime/execute_and_print_outcome.py",
+    "sloth/runtime/show_errors.py",
+    "sloth/runtime/load_spec_and_state.py",
+    "sloth/runtime/terminal_prompts_and_progress.py",
     "sloth/operations/doctor/actions.py",
     "sloth/operations/doctor/command.py",
     "sloth/operations/state/unlock_command.py",
@@ -306,7 +306,7 @@ def a_ctrl_c(world, patch):
 
 
 def a_ctrl_c_before_the_run(_world, patch):
-    patch.setattr("sloth.runtime.artifacts.fetch_artifacts", raising(KeyboardInterrupt()))
+    patch.setattr("sloth.runtime.fetch_node_artifacts.fetch_artifacts", raising(KeyboardInterrupt()))
 
 
 def no_spec(world, _patch):
@@ -394,7 +394,7 @@ class Terminal(io.StringIO):
 
 @pytest.mark.parametrize(("typed", "gone"), [("demo\n", True), ("dem\n", False), ("", False), ("yes\n", False)])
 def test_down_on_a_terminal_wants_the_name(world, sloth, monkeypatch, typed, gone):
-    from sloth.cluster.down_action import take_down
+    from sloth.cluster.delete_cluster import take_down
 
     sloth("up")
     monkeypatch.setattr("sys.stdin", Terminal(typed))
@@ -404,7 +404,7 @@ def test_down_on_a_terminal_wants_the_name(world, sloth, monkeypatch, typed, gon
 
 @pytest.mark.parametrize(("typed", "gone"), [("y\n", True), ("YES\n", True), ("n\n", False), ("\n", False)])
 def test_up_on_a_terminal_asks_before_it_removes(world, sloth, monkeypatch, typed, gone):
-    from sloth.cluster.up_action import bring_up
+    from sloth.cluster.create_or_update_cluster import bring_up
 
     sloth("up")
     world.write(workers=1)
@@ -500,9 +500,9 @@ def test_no_color(world, sloth, words, env):
 
 
 def test_the_live_picture_is_for_terminals(world, monkeypatch):
-    from sloth.runtime.terminal_user import TerminalUser
-    from sloth.terminal.line_views import JsonLines, PlainView
+    from sloth.runtime.terminal_prompts_and_progress import TerminalUser
     from sloth.terminal.live_view import RichView
+    from sloth.terminal.plain_json_and_log_output import JsonLines, PlainView
 
     def kinds(**settings):
         made = TerminalUser(Options(**settings)).make_listeners()

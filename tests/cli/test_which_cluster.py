@@ -8,23 +8,23 @@ from pathlib import Path
 import pytest
 
 import sloth as package
-from sloth.cli.cluster_selection import choose_cluster
 from sloth.cli.kube.command import run as run_kube
-from sloth.config.secret_files import resolve_secret_files
-from sloth.config.yaml_tree import Mark, build_tree
-from sloth.model.options import Options
-from sloth.runtime.spec_search import find_nearest_spec
-from sloth.runtime.terminal_user import TerminalUser
+from sloth.cli.select_assistant_cluster import choose_cluster
+from sloth.config.resolve_secret_file_paths import resolve_secret_files
+from sloth.config.yaml_tree_with_positions import Mark, build_tree
+from sloth.model.common_command_options import Options
+from sloth.runtime.find_spec_files import find_nearest_spec
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
 from sloth.testing.kube import FakeKube
 
 COVERS = (
-    "sloth/runtime/spec_conflicts.py",
-    "sloth/runtime/spec_search.py",
+    "sloth/runtime/refuse_wrong_spec.py",
+    "sloth/runtime/find_spec_files.py",
     "sloth/runtime/spec_location.py",
-    "sloth/runtime/spec.py",
-    "sloth/cli/cluster_selection.py",
-    "sloth/cluster/down_action.py",
-    "sloth/clouds/protection.py",
+    "sloth/runtime/load_spec_and_state.py",
+    "sloth/cli/select_assistant_cluster.py",
+    "sloth/cluster/delete_cluster.py",
+    "sloth/clouds/enforce_deletion_protection.py",
 )
 
 

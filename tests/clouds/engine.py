@@ -9,14 +9,14 @@ from typing import Any
 
 from pulumi import automation
 
-from sloth.contracts.cloud import Cloud
-from sloth.files.paths import cache_dir
-from sloth.model.cloud import CloudPlan
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.cloud_plugin_types import CloudPlan
 from sloth.model.secret import Secret
 from sloth.pulumi import stack as adapter
 from sloth.pulumi.cli_binary import get_pinned_cli_path, read_cli_version
 from sloth.pulumi.command import Command
-from sloth.pulumi.plugin_proxy import prepare_plugin_proxy
+from sloth.pulumi.prepare_plugin_proxy import prepare_plugin_proxy
 from tests.clouds.fakes.base import Fake
 
 TOOL = Path(os.environ.get("SLOTH_PULUMI") or get_pinned_cli_path(cache_dir()))  # tests/runner/services.py puts it there

@@ -24,9 +24,9 @@ from pulumi import _types
 from pulumi.runtime import mocks as pulumi_mocks
 from pulumi.runtime.stack import run_pulumi_func
 
-from sloth.contracts.cloud import Cloud
-from sloth.model.cloud import CloudPlan
-from sloth.model.dns_records import NamePlan
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.api_dns_record_types import NamePlan
+from sloth.model.cloud_plugin_types import CloudPlan
 from tests.clouds import fakes, sdk
 from tests.clouds.fakes.rules import Refused
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 
 _NAMES = os.environ.get("SLOTH_TEST_CLOUDS", "").replace(",", " ").split() or registry.names("providers")
 CLOUDS = {name: plugin for name in _NAMES if isinstance(plugin := registry.provider(name), Cloud)}

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import cast
 
-from sloth.contracts.cloud import Cloud
-from sloth.model.cloud import CloudPlan, ServerPlan, Volume
-from sloth.model.record import Record
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.cloud_plugin_types import CloudPlan, ServerPlan, Volume
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, OpenPort, PoolSpec, Role
 from sloth.ssh.keys import generate_key_pair

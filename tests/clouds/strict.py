@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from sloth import registry
-from sloth.model.cloud import CloudPlan
+from sloth.model.cloud_plugin_types import CloudPlan
 from sloth.model.spec import ClusterSpec
 from tests.clouds import fakes, graph, specs
 from tests.clouds.fakes import wire

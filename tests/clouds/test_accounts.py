@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.cloud import Wanted
+from sloth.model.cloud_plugin_types import Wanted
 from tests.clouds import fakes, strict
 from tests.clouds.fakes import hcloud
 from tests.clouds.fakes.rules import Refused

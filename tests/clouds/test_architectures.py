@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.placement import catalogue_request, choose_placements
+from sloth.clouds.choose_size_location_image import catalogue_request, choose_placements
 from sloth.model.spec import ClusterSpec, PoolSpec
 from tests.clouds import fakes, specs
 from tests.clouds.graph import asked, graph

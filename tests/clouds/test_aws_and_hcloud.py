@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.clouds.placement import catalogue_request, choose_placements
+from sloth.clouds.choose_size_location_image import catalogue_request, choose_placements
 from sloth.errors import CredentialsError
-from sloth.model.cloud import Wanted
-from sloth.model.ownership import Evidence, classify_by_owner
+from sloth.model.cloud_plugin_types import Wanted
+from sloth.model.cloud_resource_ownership import Evidence, classify_by_owner
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from tests.clouds import fakes, specs

@@ -8,7 +8,7 @@ from types import SimpleNamespace as Some
 import pytest
 
 from sloth.api import Addition, LiveResource, LiveStack, Volume
-from sloth.pulumi.external_additions import find_added_attachments
+from sloth.pulumi.find_externally_added_resources import find_added_attachments
 from tests.clouds import fakes, specs
 from tests.clouds.graph import asked, graph
 from tests.clouds.plugins import CLOUDS

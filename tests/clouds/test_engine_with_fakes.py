@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from sloth.model.cloud import Wanted
+from sloth.model.cloud_plugin_types import Wanted
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
 from tests.clouds import fakes, specs

@@ -12,7 +12,7 @@ import pytest
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, OpenPort
 from sloth.pulumi.apply_stack import SplittableText
-from sloth.pulumi.program import Answers, build_stack_program
+from sloth.pulumi.build_stack_program import Answers, build_stack_program
 from sloth.pulumi.stack import to_camel_case
 from tests.clouds import fakes, sdk, specs
 from tests.clouds.graph import SECRET, _Monitor, _run, asked, graph

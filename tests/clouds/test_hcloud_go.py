@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.model.cloud import PublicAddress
-from sloth.pulumi.plugin_api import PluginApi
+from sloth.model.cloud_plugin_types import PublicAddress
+from sloth.pulumi.cloud_api_client import PluginApi
 from tests.clouds import strict
 from tests.clouds.fakes import hcloud_addresses, rest
 

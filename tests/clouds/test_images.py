@@ -6,7 +6,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from sloth.clouds.placement import catalogue_request, choose_placements
+from sloth.clouds.choose_size_location_image import catalogue_request, choose_placements
 from sloth.config.load import load
 from tests.clouds import fakes
 from tests.clouds.graph import asked

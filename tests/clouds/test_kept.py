@@ -10,11 +10,11 @@ from types import SimpleNamespace as Some
 import pytest
 from pulumi import _types
 
-from sloth.clouds.property_ownership import collect_ownership_marks
+from sloth.clouds.mark_owned_pulumi_properties import collect_ownership_marks
 from sloth.model.cloud_drift import Marks
-from sloth.pulumi.drift import Policy, find_tolerated_drift
-from sloth.pulumi.events import Change, Report, ResourceReading
+from sloth.pulumi.decide_which_drift_to_undo import Policy, find_tolerated_drift
 from sloth.pulumi.property_ownership import DERIVED_TAGS
+from sloth.pulumi.translate_progress_events import Change, Report, ResourceReading
 from tests.clouds import fakes, sdk, specs, strict
 from tests.clouds.fakes.wire import at, with_value
 from tests.clouds.graph import graph

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.model.cloud import Volume
+from sloth.model.cloud_plugin_types import Volume
 from sloth.model.spec import ClusterSpec, KubernetesSpec, PoolSpec
 from tests.clouds import fakes
 from tests.clouds.graph import graph

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pulumi_hcloud
 import pytest
 
-from sloth.contracts.null_collections import fill_null_collections
-from sloth.model.dns_records import NamePlan
+from sloth.contracts.patch_pulumi_null_results import fill_null_collections
+from sloth.model.api_dns_record_types import NamePlan
 from tests.clouds import fakes, specs
 from tests.clouds.fakes.zones import ZONE
 from tests.clouds.graph import asked

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.ownership import Deletion, Evidence, classify_by_owner
+from sloth.model.cloud_resource_ownership import Deletion, Evidence, classify_by_owner
 from sloth.model.spec import KubernetesSpec
 from tests.clouds import fakes, specs, strict
 from tests.clouds.plugins import CLOUDS

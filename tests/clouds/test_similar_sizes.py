@@ -6,11 +6,11 @@ import pytest
 
 from sloth import registry
 from sloth.clouds.capacity_refusals import Choice, with_refused_choices
-from sloth.clouds.images import Images
-from sloth.clouds.placement import catalogue_request
-from sloth.clouds.pool_matching import ADVICE
-from sloth.model.cloud import PriceList, Size
-from sloth.model.record import Record
+from sloth.clouds.choose_node_image import Images
+from sloth.clouds.choose_size_location_image import catalogue_request
+from sloth.clouds.match_pool_to_catalogue import ADVICE
+from sloth.model.cloud_plugin_types import PriceList, Size
+from sloth.model.saved_cluster_state import Record
 from sloth.pulumi import node_placement
 from tests.clouds.fakes import aws, gcp
 from tests.clouds.graph import asked

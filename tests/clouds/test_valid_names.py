@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.model.cloud import Volume
+from sloth.model.cloud_plugin_types import Volume
 from tests.clouds import fakes
 from tests.clouds.plugins import CLOUDS
 from tests.clouds.strict import made, plan_of, spec_of

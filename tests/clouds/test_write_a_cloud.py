@@ -12,12 +12,12 @@ from typing import get_type_hints
 import pulumi
 import pytest
 
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import CredentialsError
-from sloth.model.cloud import Wanted
+from sloth.model.cloud_plugin_types import Wanted
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.testing import contract
+from sloth.testing import plugin_contract_checks
 from tests.clouds import specs
 from tests.clouds.graph import asked
 
@@ -64,7 +64,7 @@ def cirrus(monkeypatch, tmp_path):
 def test_the_example_is_a_cloud_that_keeps_the_rules_of_its_page(cirrus):
     plugin = cirrus.plugin
     assert isinstance(plugin, Cloud)
-    assert contract.check_cloud(plugin) == []
+    assert plugin_contract_checks.check_cloud(plugin) == []
     plan = specs.plan(plugin, "single")
     answer = asked(plugin, lambda: plugin.server(plan, plan.servers[0], plugin.network(plan)))
     assert set(answer) == {"id", "address", "private_address"}

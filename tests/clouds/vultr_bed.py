@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from sloth import registry
-from sloth.pulumi.plugin_api import PluginApi
+from sloth.pulumi.cloud_api_client import PluginApi
 from tests.clouds import strict
 from tests.clouds.fakes import rest, vultr
 

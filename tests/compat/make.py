@@ -149,9 +149,10 @@ def logins(place: Path) -> None:
 def backup_with_a_volume(place: Path) -> None:
     """The cluster's backup once more, with the copy of a volume as the release's script packs it."""
     from sloth.backup.keys import sign
+    from sloth.model.volume import VolumeCopy
+
     from sloth.backup.manifest import SCHEMA, split
     from sloth.backup.names import volume_file
-    from sloth.model.volume import VolumeCopy
     from tests.unit.backup.material import keys, line_with_volumes, pack_command
 
     folder = shutil.copytree(place / "data/backups/shop", place / "backup-with-volume")

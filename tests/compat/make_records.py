@@ -8,17 +8,17 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from sloth.cluster.up_action import bring_up
 from sloth.model.originals import Originals, with_originals
+from sloth.model.record import DeployedImage, FailedDeploy, Record
+from sloth.operations.nodes.update.request import Request
 from typer.testing import CliRunner
 
 from sloth import registry
 from sloth.cli.main import app
-from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
-from sloth.model.record import DeployedImage, FailedDeploy, Record
 from sloth.model.secret import Secret
 from sloth.operations.nodes.update.actions import update_nodes
-from sloth.operations.nodes.update.request import Request
 from sloth.operations.upgrade.etcd_plan import CLEARED
 from tests.unit.commands import toy_update
 from tests.unit.commands.upgrade_flow import UpgradeFlow, world_at_old

@@ -8,22 +8,26 @@ from pathlib import Path
 import pytest
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
+from sloth.artifacts.artifact_list_json_format import parse_index
 from sloth.artifacts.blob_store import Store
+from sloth.artifacts.download_or_build_all import ensure_artifacts
 from sloth.artifacts.http_download import Http
-from sloth.artifacts.index_format import parse_index
 from sloth.artifacts.lock_file import read_lock
-from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.config.default_addons import with_defaults
 from sloth.errors import StateError
-from sloth.model.artifact import Delivery
-from sloth.model.record import Record
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests import release_files
 from tests.unit.artifacts.test_addon_file import CHART, archive
 from tests.unit.artifacts.web import running
 
-COVERS = ("sloth/artifacts/addon_file.py", "sloth/artifacts/index_format.py", "sloth/artifacts/lock_file.py")
+COVERS = (
+    "sloth/artifacts/download_addon_manifests.py",
+    "sloth/artifacts/artifact_list_json_format.py",
+    "sloth/artifacts/lock_file.py",
+)
 
 SAMPLES = Path(__file__).parent / "47d5082" / "addon-files"
 RELEASED = {

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.model.maintenance_state import parse_newest_state
 from sloth.runtime.state_sync.replica_format import unpack_replica
-from sloth.state.move_pointer import read_pointer
+from sloth.state.moved_state_pointer import read_pointer
 from tests.compat.conftest import RELEASES
 from tests.compat.test_further_fields import open_record  # noqa: F401
 from tests.compat.test_stored import within
@@ -16,7 +16,7 @@ COVERS = (
     "sloth/runtime/state_sync/replica_format.py",
     "sloth/model/pending_change.py",
     "sloth/model/maintenance_state.py",
-    "sloth/state/move_pointer.py",
+    "sloth/state/moved_state_pointer.py",
 )
 
 

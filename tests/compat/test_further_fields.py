@@ -7,13 +7,18 @@ import pytest
 from sloth.artifacts.lock_file import read_lock
 from sloth.backup.manifest import split_signature
 from sloth.model.created_resources import CreatedResources, read_created_resources
-from sloth.pulumi import unproven_resources
+from sloth.pulumi import save_unproven_ownership
 from sloth.state.file_store import StateFile
 from sloth.state.passphrase import passphrase
 from tests.compat.conftest import COMMITS, RELEASES
 from tests.compat.test_stored import exported, released_record, within
 
-COVERS = ("sloth/state/record_json.py", "sloth/model/record.py", "sloth/model/created_resources.py", "sloth/backup/manifest.py")
+COVERS = (
+    "sloth/state/record_json.py",
+    "sloth/model/saved_cluster_state.py",
+    "sloth/model/created_resources.py",
+    "sloth/backup/manifest.py",
+)
 
 SERVER = "hcloud:index/server:Server"
 
@@ -70,7 +75,7 @@ def test_the_lock_pins_components(release):
 
 
 def test_unproven_resources_stay_so(release):
-    assert unproven_resources.load_unproven_keys(release / "stored/engine", "sample-id") == {(SERVER, "43")}
+    assert save_unproven_ownership.load_unproven_keys(release / "stored/engine", "sample-id") == {(SERVER, "43")}
 
 
 def test_a_backup_tells_how_its_volumes_were_copied(release):

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts.blob_store import Stored
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.lock_file import read_lock
-from sloth.artifacts.mirror import Mirror
-from sloth.model.artifact import Artifact
+from sloth.model.node_binary_and_image_types import Artifact
 from sloth.state.lock_owner import make_current_owner
 from tests.compat.conftest import RELEASES
 from tests.compat.stores import cluster_with
 
-COVERS = ("sloth/state/record_json.py", "sloth/state/lock_owner.py", "sloth/model/record.py")
+COVERS = ("sloth/state/record_json.py", "sloth/state/lock_owner.py", "sloth/model/saved_cluster_state.py")
 
 PLANS = ("--context", "shop")
 NOTE = "sloth.dev/note"

@@ -4,15 +4,15 @@ import shutil
 
 import pytest
 
-from sloth.backup.inventory import Inventory
-from sloth.backup.lineage import read_lineages
+from sloth.backup.detect_vanished_backups import Inventory
 from sloth.backup.storage import DirectoryLocation
+from sloth.backup.track_restore_lineage import read_lineages
 from sloth.state.file_store import StateFile
 from sloth.state.passphrase import passphrase
 from tests.compat.conftest import RELEASES
 from tests.compat.test_stored import PASSPHRASE
 
-COVERS = ("sloth/state/export_file.py", "sloth/backup/lineage.py", "sloth/backup/inventory.py")
+COVERS = ("sloth/state/export_file.py", "sloth/backup/track_restore_lineage.py", "sloth/backup/detect_vanished_backups.py")
 
 
 @pytest.mark.parametrize("release", [each for each in RELEASES if (each / "recovery").exists()], ids=lambda each: each.name)

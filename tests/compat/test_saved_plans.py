@@ -4,9 +4,9 @@ import json
 import shlex
 from pathlib import Path
 
-from sloth.engine.plan_data import parse_plan, serialize_plan
+from sloth.engine.build_and_serialize_plan import parse_plan, serialize_plan
 
-COVERS = ("sloth/cluster/plan_file.py", "sloth/engine/plan_data.py")
+COVERS = ("sloth/cluster/plan_file.py", "sloth/engine/build_and_serialize_plan.py")
 
 OLD = Path("up.plan")
 

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from sloth.model.record import FIRST_SCHEMA, SCHEMA
+from sloth.model.saved_cluster_state import FIRST_SCHEMA, SCHEMA
 from sloth.runtime.state_sync.replica_format import unpack_replica
 from sloth.state.record_json import dump_record, parse_record
 from tests import tools
 from tests.compat.conftest import RELEASES, ROOT
 from tests.unit.commands.toy_state import folder_of
 
-COVERS = ("sloth/cluster/state_schema.py", "sloth/state/migrations.py", "sloth/state/record_store.py")
+COVERS = ("sloth/cluster/upgrade_state_schema.py", "sloth/state/migrations.py", "sloth/state/store_base_class.py")
 
 RELEASE_0_5 = next(folder for folder in RELEASES if folder.name == "f8e909c1")
 on_0_5 = pytest.mark.parametrize("release", [RELEASE_0_5], ids=["f8e909c1"])

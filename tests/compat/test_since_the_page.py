@@ -9,19 +9,19 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.encrypted_stream import verify_chunks
+from sloth.backup.decrypt_and_verify_stream import verify_chunks
 from sloth.backup.state_entries import get_current_keys
-from sloth.web.login.store import Store
+from sloth.web.login.user_session_database import Store
 from sloth.web.login.users import Users
 from tests.compat.conftest import COMMITS, RELEASES
 from tests.compat.test_stored import PASSPHRASE
 from tests.unpacking import read_copy
 
 COVERS = (
-    "sloth/web/login/store.py",
+    "sloth/web/login/user_session_database.py",
     "sloth/web/login/users.py",
     "sloth/fleet/plans/store.py",
-    "sloth/backup/encrypted_stream.py",
+    "sloth/backup/decrypt_and_verify_stream.py",
 )
 
 

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.lock_file import read_lock
-from sloth.artifacts.mirror import Mirror
 from sloth.engine.operation_log import read_operation_log
 from sloth.kube import Connection
 from sloth.state.connections import vault_in
 from tests.compat.stores import cluster_with
 
-COVERS = ("sloth/state", "sloth/model/record.py", "sloth/backup/manifest.py")
+COVERS = ("sloth/state", "sloth/model/saved_cluster_state.py", "sloth/backup/manifest.py")
 
 PASSPHRASE = "sample-passphrase-ü"
 PLANS = ("--context", "shop")  # sloth.yaml names a cluster, too

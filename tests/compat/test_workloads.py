@@ -11,19 +11,19 @@ import msgspec
 import pytest
 
 from sloth.kube import Client
-from sloth.model.managed import ManagedPlan
+from sloth.model.managed_cluster_types import ManagedPlan
 from tests.applications.kube.rollouts import read_image
 from tests.compat.conftest import RELEASES, copy_sample
 from tests.compat.workloads import DEPLOY, DIGESTS, enter_project, open_cloud, open_toy_cluster, run, serve_objects
 from tests.kube.addons.helm import helm
 
 COVERS = (
-    "sloth/applications/revision_marker.py",
-    "sloth/applications/deploy_journal.py",
-    "sloth/addon_manager/helm_releases.py",
-    "sloth/managed/layout.py",
-    "sloth/operations/micro/deployment/gateway.py",
-    "sloth/operations/micro/deployment/history.py",
+    "sloth/applications/deployed_revision_configmap.py",
+    "sloth/applications/deploy_lock_and_history_store.py",
+    "sloth/addon_manager/helm_revision_store.py",
+    "sloth/managed/saved_pool_layout.py",
+    "sloth/operations/micro/deployment/build_and_find_gateway.py",
+    "sloth/operations/micro/deployment/store_rollback_versions.py",
 )
 
 

@@ -14,8 +14,8 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import Client
-from sloth.operations.micro.images import delivery
-from sloth.runtime import managed
+from sloth.operations.micro.images import deliver_to_nodes
+from sloth.runtime import set_up_managed_cluster_access
 from sloth.testing.kube import FakeKube
 from tests.applications.kube.application import BUNDLED
 from tests.applications.kube.rollouts import RolloutRunner
@@ -88,9 +88,10 @@ def open_cloud(server, patch):
     service, names, load = Rented(), registry.names, registry._load
     patch.setattr(registry, "names", lambda kind: (*names(kind), *(["rented"] if kind == "distributions" else [])))
     patch.setattr(registry, "_load", lambda kind, name: service if name == "rented" else load(kind, name))
-    patch.setattr("sloth.runtime.missing_requirements._list_clouds", lambda _: [])
+    patch.setattr("sloth.runtime.report_missing_requirements._list_clouds", lambda _: [])
     patch.setattr(
-        "sloth.runtime.api_transport.KubeTransport.open", lambda *_, dry_run=False, **__: Session(server.connection, dry_run)
+        "sloth.runtime.kube_transport_for_phases.KubeTransport.open",
+        lambda *_, dry_run=False, **__: Session(server.connection, dry_run),
     )
     patch.setenv("KUBECONFIG", str(Path("kubeconfig").absolute()))
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
@@ -102,7 +103,11 @@ def open_cloud(server, patch):
             cloud.spec = loaded.spec
             return cloud
 
-        patch.setattr(managed, _find_name(managed, "build_managed_service", "engine_service"), connect)
+        patch.setattr(
+            set_up_managed_cluster_access,
+            _find_name(set_up_managed_cluster_access, "build_managed_service", "engine_service"),
+            connect,
+        )
         yield cloud
 
 
@@ -114,8 +119,10 @@ def enter_project(folder, server, patch):
         roles = [*(["pilot", "envoy"] if wanted.gateway else []), *(["nats"] if wanted.nats else [])]
         return images | {role: create_base(folder, role) for role in roles}
 
-    patch.setattr("sloth.operations.micro.deployment.release.build_images", build)
-    patch.setattr(getattr(delivery, _find_name(delivery, "RegistryDelivery", "ToRegistry")), "deliver", lambda *_: 0)
+    patch.setattr("sloth.operations.micro.deployment.read_project_for_deploy.build_images", build)
+    patch.setattr(
+        getattr(deliver_to_nodes, _find_name(deliver_to_nodes, "RegistryDelivery", "ToRegistry")), "deliver", lambda *_: 0
+    )
     (folder / "kubeconfig").write_text(json.dumps(kubeconfig(server)))
     patch.setenv("KUBECONFIG", str(folder / "kubeconfig"))
     patch.chdir(folder / "shop")

@@ -2,12 +2,12 @@
 
 import re
 
-from sloth.model.command_needs import STRICT, Command
+from sloth.model.command_preconditions import STRICT, Command
 from tests.command_needs import ROOT, list_declared
 
 COVERS = (
-    "sloth/model/command_needs.py",
-    "sloth/cluster/command_requirements.py",
+    "sloth/model/command_preconditions.py",
+    "sloth/cluster/up_and_plan_requirements.py",
     "sloth/operations/backup/command_requirements.py",
 )
 

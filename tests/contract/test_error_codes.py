@@ -36,7 +36,7 @@ ERRORS = {
 # Texts that look like a code and are none, with the file that has them.
 NO_CODES = {
     "state/status": "sloth/artifacts/build_from_source/debian_layer.py",  # a path below apt's private folder
-    "run/killed": "sloth/engine/runner.py",  # what the journal says of a run that never came to its end
+    "run/killed": "sloth/engine/phase_runner.py",  # what the journal says of a run that never came to its end
 }
 
 
@@ -109,7 +109,7 @@ def test_entries_stand_with_their_family(page):
 
 def test_every_code_is_explained():
     """`sloth explain CODE`, to which the error panel leads."""
-    from sloth.cli.explain import explain_code
+    from sloth.cli.explain_code_or_spec_field import explain_code
 
     texts = [explain_code(code).text for code in codes()]
     assert min(map(len, texts)) > 60

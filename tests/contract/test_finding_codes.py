@@ -9,7 +9,7 @@ from typing import get_args
 import pytest
 from typer.testing import CliRunner
 
-from sloth.cli.explain import explain_field, read_finding_entries
+from sloth.cli.explain_code_or_spec_field import explain_field, read_finding_entries
 from sloth.cli.main import app
 from sloth.errors import UsageError
 from sloth.health.system_pods import WORKLOAD_CODES
@@ -18,7 +18,7 @@ from sloth.operations.recover.diagnosis import Kind
 COVERS = ("docs/reference/findings.md", "sloth/health", "sloth/operations/health", "sloth/operations/recover/diagnosis.py")
 
 SOURCES = sorted(Path(import_module("sloth.health").__path__[0]).rglob("*.py"))
-SOURCES.append(Path(import_module("sloth.operations.health.site_dns").__file__))
+SOURCES.append(Path(import_module("sloth.operations.health.check_site_dns_records").__file__))
 # Codes that are no literal in a call, by the text of the argument.
 COMPUTED = {
     "missing.code": ("load-balancer-failed", "no-load-balancer"),

@@ -6,7 +6,7 @@ from pathlib import Path
 from sloth import registry
 from sloth.addon_manager.definition import catalogue
 from sloth.cli.providers import ABILITIES
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 
 COVERS = ("docs/contributing/good-first-issues.md",)
 

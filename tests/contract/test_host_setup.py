@@ -11,18 +11,18 @@ import yaml
 from sloth import registry
 from sloth.config.load import load, load_recorded_spec
 from sloth.errors import ConfigError, CredentialsError
-from sloth.model.step import Do
+from sloth.model.node_step_types import Do
 from sloth.node_setup.custom.setup_entries import list_entries
 from sloth.node_setup.custom.undo_log import OWN_PACKAGES
-from sloth.node_setup.host_inventory import list_written_paths
+from sloth.node_setup.track_and_undo_host_changes import list_written_paths
 from sloth.operations.support.redact import redact_spec
-from sloth.testing.contract import sample_cluster
+from sloth.testing.plugin_contract_checks import sample_cluster
 
 COVERS = (
-    "sloth/config/host_setup.py",
+    "sloth/config/parse_host_settings.py",
     "sloth/config/rules/host_setup.py",
     "sloth/node_setup/custom",
-    "sloth/model/host_setup.py",
+    "sloth/model/host_files_and_commands_spec.py",
 )
 
 

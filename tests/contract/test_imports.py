@@ -58,7 +58,7 @@ def test_plugins_import_only_the_api(folder):
 
 
 def test_a_planted_violation_is_seen():
-    assert forbidden_imports("x", "from sloth.model.step import Do")
+    assert forbidden_imports("x", "from sloth.model.node_step_types import Do")
     assert not forbidden_imports("x", "from sloth.api import Do\nfrom .docker import Docker\nimport json")
 
 
@@ -73,9 +73,9 @@ TERMINAL_MODULES = (
     "typer",
     "sloth.terminal.console",
     "sloth.terminal.error_panel",
-    "sloth.runtime.terminal_user",
-    "sloth.runtime.error_report.report_error",
-    "sloth.runtime.run_command",
+    "sloth.runtime.terminal_prompts_and_progress",
+    "sloth.runtime.show_errors.report_error",
+    "sloth.runtime.execute_and_print_outcome",
     "sys.stdin",
     "sys.stdout",
     "sys.stderr",
@@ -84,9 +84,9 @@ TERMINAL_MODULES = (
 ALLOWED_STREAMS = {
     "sloth/demo/runs.py": {"sys.stdout", "sys.stderr"},  # stands in for the command line
     "sloth/runtime/duration_option.py": {"typer"},  # declares an option
-    "sloth/runtime/flags.py": {"typer.models.OptionInfo"},  # declares options
+    "sloth/runtime/shared_cli_flags.py": {"typer.models.OptionInfo"},  # declares options
     "sloth/config/load.py": {"sys.stdin"},  # the file name `-`
-    "sloth/manifests/sources.py": {"sys.stdin"},  # the file name `-`
+    "sloth/manifests/read_apply_sources.py": {"sys.stdin"},  # the file name `-`
     "sloth/kube/credentials.py": {"sys.stdin", "sys.stderr"},  # asks whether a kubeconfig's exec plugin has a terminal
 }
 
@@ -119,7 +119,7 @@ def test_only_views_print():
         "sys.stderr.write('x')",
         "from sys import stdout",
         "import typer",
-        "def ask():\n    from sloth.runtime.terminal_user import say",
+        "def ask():\n    from sloth.runtime.terminal_prompts_and_progress import say",
         "from sloth.terminal.console import stdout",
     ],
 )
@@ -149,8 +149,13 @@ def test_help_loads_nothing_heavy(words):
 
 def test_up_loads_no_more_modules():
     """Imports are most of an idle `up`. Import what only some runs need where it is used."""
-    text = "import sys, sloth.cli.main, sloth.cluster.up_action\nprint(*sys.modules)"
+    text = "import sys, sloth.cli.main, sloth.cluster.create_or_update_cluster\nprint(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", text], cwd=ROOT, capture_output=True, text=True, timeout=60, check=True)
     loaded = set(done.stdout.split())
     assert sum(name.startswith("sloth.") for name in loaded) <= 666
-    assert not loaded & {"asyncio", "sloth.cluster.dry_run", "sloth.cluster.managed_up", "sloth.phases.health_probe"}
+    assert not loaded & {
+        "asyncio",
+        "sloth.cluster.dry_run",
+        "sloth.cluster.managed_cluster_up_workflow",
+        "sloth.phases.collect_health_data",
+    }

@@ -7,16 +7,16 @@ from pydantic import TypeAdapter, ValidationError
 from sloth.assistant.tools.definitions import TOOLS
 from sloth.cli.main import app
 from sloth.errors import UsageError
-from sloth.fleet.plans.operations import MAX_COUNT, MAX_NAMES, OPERATIONS, read_request
+from sloth.fleet.plans.allowed_operations import MAX_COUNT, MAX_NAMES, OPERATIONS, read_request
 from sloth.model.change import RunOperation
 from sloth.web import permissions
-from sloth.web.runs.requests import RunRequest, build_approval, parse_request
+from sloth.web.runs.request_body_models import RunRequest, build_approval, parse_request
 
 COVERS = (
-    "sloth/fleet/plans/operations.py",
+    "sloth/fleet/plans/allowed_operations.py",
     "sloth/assistant/tools/definitions.py",
     "sloth/web/permissions.py",
-    "sloth/web/runs/requests.py",
+    "sloth/web/runs/request_body_models.py",
     "sloth/model/change.py",
 )
 

@@ -6,11 +6,11 @@ from ipaddress import ip_network
 import pytest
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.provider import Provider
 from sloth.errors import InternalError, UsageError
-from sloth.testing import contract
+from sloth.testing import plugin_contract_checks
 
 COVERS = ("sloth/registry.py", "providers", "distributions")
 
@@ -36,7 +36,7 @@ def test_providers_keep_their_contract(name):
     plugin = registry.provider(name)
     assert isinstance(plugin, Provider)
     assert plugin.name == name
-    assert contract.check_provider(plugin) == []
+    assert plugin_contract_checks.check_provider(plugin) == []
 
 
 CLOUDS = [name for name in registry.names("providers") if isinstance(registry.provider(name), Cloud)]
@@ -44,7 +44,7 @@ CLOUDS = [name for name in registry.names("providers") if isinstance(registry.pr
 
 @pytest.mark.parametrize("name", CLOUDS)
 def test_clouds_keep_their_contract(name):
-    assert contract.check_cloud(registry.provider(name)) == []
+    assert plugin_contract_checks.check_cloud(registry.provider(name)) == []
 
 
 def test_no_two_clouds_use_the_same_network_unless_told_to():
@@ -58,7 +58,7 @@ def test_distributions_keep_their_contract(name):
     plugin = registry.distribution(name)
     assert isinstance(plugin, Distribution)
     assert plugin.name == name
-    assert contract.check_distribution(plugin) == []
+    assert plugin_contract_checks.check_distribution(plugin) == []
 
 
 @pytest.mark.parametrize(("ask", "kind"), [(registry.provider, "provider"), (registry.distribution, "distribution")])

@@ -6,11 +6,11 @@ import sys
 
 from tests.runner.suites import ROOT
 
-COVERS = ("sloth/files/msgspec_types.py",)
+COVERS = ("sloth/files/msgspec_thread_safety.py",)
 
 _RACE = """
 import dataclasses, sys, threading, msgspec
-from sloth.files.msgspec_types import prepare
+from sloth.files.msgspec_thread_safety import prepare
 
 def decode(kind, start):
     start.wait()

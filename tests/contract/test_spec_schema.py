@@ -16,21 +16,21 @@ import yaml
 from jsonschema import Draft202012Validator
 
 from sloth import registry
-from sloth.config.check import build_published_schema
+from sloth.config.generate_spec_reference import render_spec_reference
 from sloth.config.load import Loaded, load
-from sloth.config.reference_page import render_spec_reference
 from sloth.config.schema_assembly import assemble_schema, load_core_schema, pool_schema, provider_pool_fields, resolve_ref
-from sloth.contracts.cloud import Cloud
+from sloth.config.validate_spec import build_published_schema
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import ConfigError
 from sloth.model import spec as model
-from sloth.model.hardening import get_requested_level
-from sloth.model.versions import RUNTIMES
-from sloth.testing.contract import sample_cluster
+from sloth.model.hardening_levels import get_requested_level
+from sloth.model.kubernetes_version_rules import RUNTIMES
+from sloth.testing.plugin_contract_checks import sample_cluster
 
 COVERS = (
     "sloth/config/schema",
     "sloth/config/build_spec.py",
-    "sloth/config/reference_page.py",
+    "sloth/config/generate_spec_reference.py",
     "sloth/config/schema_assembly.py",
     "sloth/model/spec.py",
     "docs/reference/spec.md",

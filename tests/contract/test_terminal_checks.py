@@ -4,7 +4,7 @@ import re
 
 from tests.runner.suites import ROOT
 
-COVERS = ("sloth/runtime/confirmation.py", "sloth/runtime/waivers.py", "sloth/model/user.py")
+COVERS = ("sloth/runtime/confirmation.py", "sloth/runtime/prompt_for_override_flags.py", "sloth/model/user_interaction.py")
 
 PACKAGES = ("sloth", "providers", "distributions", "addons")
 # Whether an output stream is a terminal decides only how text is shown.

@@ -7,11 +7,11 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
-from sloth.certificates.certificate_file import CertificateFile
-from sloth.model.cron import find_next_run
-from sloth.operations.maintenance import actions, jobs, window
+from sloth.certificates.node_certificate_file_type import CertificateFile
+from sloth.model.cron_to_systemd_calendar import find_next_run
+from sloth.operations.maintenance import actions, run_window_jobs, schedule_window_jobs
 from sloth.operations.maintenance import run as round_module
-from sloth.runtime import health_view
+from sloth.runtime import gather_health_facts
 from tests.degraded_cluster import toy
 from tests.unit.commands import toy_nodes
 from tests.unit.commands.toy_update import override
@@ -60,7 +60,7 @@ class Rounds:
         self.world, self.webhook, self.now = world, webhook, time.time()
         self.window = f"0 {(time.gmtime().tm_hour + 12) % 24} * * *"
         self.reboots, self.defragmented = [], []
-        for module in (actions, jobs, window, round_module, health_view):
+        for module in (actions, run_window_jobs, schedule_window_jobs, round_module, gather_health_facts):
             world.monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: self.now))
         world.monkeypatch.setattr(toy.Able, "certificates", lambda _: [CertificateFile(name="api", path="/api.crt")])
         for host in world.living().values():
@@ -94,7 +94,7 @@ class Rounds:
                 self.now += 300
                 self.last = self.world.sloth("maintain")
                 if on:
-                    health_view.get_maintenance_state_path(self.world.options, "shop").unlink(missing_ok=True)
+                    gather_health_facts.get_maintenance_state_path(self.world.options, "shop").unlink(missing_ok=True)
         return [body["content"] for body in self.webhook.bodies]
 
     def having(self, fact):

@@ -13,13 +13,13 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from sloth.backup.keys import append_signature
+from sloth.backup.generate_keys_and_sign import append_signature
+from sloth.backup.install_node_programs import install_age_and_zstd
 from sloth.backup.manifest import split_signature
 from sloth.backup.names import MANIFEST, build_volume_filename
-from sloth.backup.node_files import install_age_and_zstd
-from sloth.backup.unpack import PROGRAM
+from sloth.backup.unpack_volume_on_node import PROGRAM
 from sloth.kube import Client
-from sloth.model.volume import VolumeCopy
+from sloth.model.local_volume_types import VolumeCopy
 from tests.assistant.repository import Repository
 from tests.cli.test_invite import HOSTS, answer_for_invitations
 from tests.cli.volumes.conftest import Storage, affinity

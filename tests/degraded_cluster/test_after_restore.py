@@ -12,8 +12,8 @@ from sloth.phases.cluster_links import SetUpLinksAndClients
 from sloth.runtime.spec_location import remember_spec_location
 
 COVERS = (
-    "sloth/operations/backup/after_restore.py",
-    "sloth/operations/backup/phase_addons.py",
+    "sloth/operations/backup/reapply_spec_after_restore.py",
+    "sloth/operations/backup/phase_record_restored_addons.py",
     "sloth/operations/backup/restore_flow.py",
     "sloth/runtime/applied_spec.py",
 )

@@ -4,10 +4,10 @@ import pytest
 import yaml
 
 COVERS = (
-    "sloth/runtime/kubeconfig_update.py",
-    "sloth/runtime/api_access.py",
-    "sloth/phases/kubernetes/kubeconfig.py",
-    "sloth/cluster/change/run.py",
+    "sloth/runtime/update_kubeconfig_address.py",
+    "sloth/runtime/connect_kubernetes_client.py",
+    "sloth/phases/kubernetes/save_admin_kubeconfig.py",
+    "sloth/cluster/change/node_change_workflow.py",
 )
 
 HINT = "sloth kubeconfig --merge"

@@ -6,17 +6,17 @@ import pytest
 
 from sloth.addon_manager.installer import Installer
 from sloth.errors import KubernetesError
-from sloth.model.step import Put
+from sloth.model.node_step_types import Put
 from tests.degraded_cluster.rows import CHANGING, Row
 from tests.degraded_cluster.test_table import prepare
 from tests.degraded_cluster.toy import Able
 
 COVERS = (
     "sloth/runtime/applied_spec.py",
-    "sloth/runtime/recorded_spec.py",
-    "sloth/cluster/change/spec_edit.py",
+    "sloth/runtime/write_spec_from_state.py",
+    "sloth/cluster/change/update_spec_file.py",
     "sloth/cluster/change/planning.py",
-    "sloth/cluster/change_context.py",
+    "sloth/cluster/open_node_change_context.py",
 )
 
 SETTINGS = "/etc/settings"

@@ -5,27 +5,27 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts.upstream import Upstream
-from sloth.contracts.artifact_delivery import deliver
+from sloth.artifacts.download_upstream_releases import Upstream
+from sloth.contracts.artifact_install_steps import deliver
 from sloth.engine.operation_log import NullOperationLog
 from sloth.engine.script_runner import run_script
 from sloth.errors import StepError
-from sloth.model.artifact import Artifact, Delivery, Need
-from sloth.model.step import Put, script_from_steps
-from sloth.runtime.context import RunContext
+from sloth.model.node_binary_and_image_types import Artifact, Delivery, Need
+from sloth.model.node_step_types import Put, script_from_steps
+from sloth.runtime.run_context import RunContext
 from sloth.testing import FakeHost
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.maintenance import override
 from tests.degraded_cluster.world import DegradedCluster
 
 COVERS = (
-    "sloth/runtime/artifacts.py",
-    "sloth/runtime/context.py",
-    "sloth/contracts/artifact_delivery.py",
+    "sloth/runtime/fetch_node_artifacts.py",
+    "sloth/runtime/run_context.py",
+    "sloth/contracts/artifact_install_steps.py",
     "sloth/engine/script_runner.py",
-    "sloth/model/artifact.py",
-    "sloth/model/command_needs.py",
-    "sloth/cluster/command_requirements.py",
+    "sloth/model/node_binary_and_image_types.py",
+    "sloth/model/command_preconditions.py",
+    "sloth/cluster/up_and_plan_requirements.py",
     "sloth/operations/recover/actions.py",
     "sloth/operations/maintenance/repairs.py",
 )

@@ -8,7 +8,7 @@ import pytest
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.test_after_restore import RESTORE, list_recorded
 
-COVERS = ("sloth/operations/backup/former_nodes.py",)
+COVERS = ("sloth/operations/backup/forget_lost_nodes_on_restore.py",)
 
 
 @pytest.mark.parametrize("state", ["runs", "is stopped", "is gone, but had a disk"])

@@ -8,7 +8,7 @@ import pytest
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.test_returning import RESTORE, ROTATE_SSH_KEY, assert_only_present_key_opens
 
-COVERS = ("sloth/phases/nodes/catch_up.py", "sloth/phases/unreachable.py", "sloth/model/missed_changes.py")
+COVERS = ("sloth/phases/nodes/apply_missed_changes.py", "sloth/phases/unreachable.py", "sloth/model/missed_changes.py")
 
 pytestmark = [pytest.mark.filterwarnings("ignore:This process:DeprecationWarning"), pytest.mark.no_cover]
 MOMENT = re.compile(

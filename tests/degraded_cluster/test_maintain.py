@@ -8,9 +8,9 @@ import pytest
 
 from sloth.artifacts.lock_file import read_lock
 from sloth.errors import KubernetesError, MachinesError
-from sloth.operations.maintenance import jobs
+from sloth.operations.maintenance import run_window_jobs
 from sloth.phases import drain
-from sloth.runtime.lock_file import lock_path
+from sloth.runtime.find_version_lock_file import lock_path
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.maintenance import TOPIC, Rounds, open_window, serve_webhook
 from tests.degraded_cluster.world import DegradedCluster
@@ -19,7 +19,7 @@ from tests.unit.commands.toy_update import override
 
 COVERS = (
     "sloth/operations/maintenance",
-    "sloth/model/maintenance.py",
+    "sloth/model/maintenance_settings.py",
     "sloth/model/maintenance_state.py",
     "sloth/health/maintenance.py",
 )
@@ -205,13 +205,13 @@ def test_failed_drain_leaves_no_cordon(world, rounds, job):
 
 
 def test_patch_without_a_spec_file_records_its_pins(world, rounds):
-    def pin_and_supply(context, version, supply=jobs.fetch_version_artifacts):  # toys have no artifacts
+    def pin_and_supply(context, version, supply=run_window_jobs.fetch_version_artifacts):  # toys have no artifacts
         read_lock(lock_path(context.loaded)).pin_images("toy", {"marker": version})
         supply(context, version)
 
     world.edit(toy.OLD, '"1.36"')
     open_window(rounds, "patches")
-    world.monkeypatch.setattr(jobs, "fetch_version_artifacts", pin_and_supply)
+    world.monkeypatch.setattr(run_window_jobs, "fetch_version_artifacts", pin_and_supply)
     world.spec.unlink()
     world.must("maintain --cluster shop")
     assert toy.NEW in world.state.load().pins

@@ -3,16 +3,16 @@
 from dataclasses import replace
 
 from sloth.model.os_updates import UpdateProgress
-from sloth.model.outage import Downtime, Outages
-from sloth.operations.maintenance import jobs
+from sloth.model.predicted_outage_types import Downtime, Outages
+from sloth.operations.maintenance import run_window_jobs
 from tests.degraded_cluster import props, toy
 from tests.degraded_cluster.maintenance import open_window
 from tests.unit.commands.toy_update import override
 
 COVERS = (
     "sloth/operations/maintenance",
-    "sloth/operations/maintenance/window.py",
-    "sloth/operations/maintenance/jobs.py",
+    "sloth/operations/maintenance/schedule_window_jobs.py",
+    "sloth/operations/maintenance/run_window_jobs.py",
     "sloth/operations/maintenance/repairs.py",
     "sloth/operations/maintenance/recreate_worker.py",
     "sloth/operations/backup/prune_unattended.py",
@@ -40,7 +40,7 @@ def test_window_drains_nothing_in_doubt(world, rounds):
     assert "not finished" in rounds.run(2)[0]
     world.must("nodes update --abort")
     lost = Downtime(kind="Pod", namespace="shop", name="db", fate="stays-down")
-    world.monkeypatch.setattr(jobs, "predict_outages", lambda *_: Outages(workloads=[lost]))
+    world.monkeypatch.setattr(run_window_jobs, "predict_outages", lambda *_: Outages(workloads=[lost]))
     assert "shop/db is down and stays down. Next: sloth nodes update --dry-run" in rounds.run()[-1]
     rounds.open_window()
     override(world.host("cp-1"), ".*etcdctl snapshot save .*", lambda *_: 1)
@@ -65,8 +65,8 @@ def test_no_machine_is_created_for_data_or_for_several_losses(world, rounds):
 def test_window_tells_of_patches_that_it_does_not_install(world, rounds):
     world.edit(toy.OLD, '"1.36"')
     open_window(rounds, "patches")
-    world.monkeypatch.setattr(jobs, "available_versions", lambda *_: [])
-    world.monkeypatch.setattr(jobs, "explain_unknown_patches", lambda *_: "no answer")
-    world.monkeypatch.setattr(jobs, "find_runtime_patches", lambda *_: {"runc": "v1.5.9"})
+    world.monkeypatch.setattr(run_window_jobs, "available_versions", lambda *_: [])
+    world.monkeypatch.setattr(run_window_jobs, "explain_unknown_patches", lambda *_: "no answer")
+    world.monkeypatch.setattr(run_window_jobs, "find_runtime_patches", lambda *_: {"runc": "v1.5.9"})
     (message,) = rounds.run()
     assert "no answer" in message and "runc v1.5.9" in message

@@ -4,16 +4,16 @@ import json
 
 import pytest
 
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE
-from sloth.model.step import Wait
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE
+from sloth.model.node_step_types import Wait
 from tests.degraded_cluster import toy
 from tests.degraded_cluster import world as degraded
 from tests.degraded_cluster.maintenance import open_window
 from tests.unit.commands.toy_update import override
 
 COVERS = (
-    "sloth/operations/maintenance/window.py",
-    "sloth/operations/maintenance/phase_recheck.py",
+    "sloth/operations/maintenance/schedule_window_jobs.py",
+    "sloth/operations/maintenance/phase_repeat_health_check.py",
     "sloth/operations/maintenance/repairs.py",
     "sloth/phases/nodes/uncordon.py",
     "sloth/phases/nodes/rolling/batch.py",

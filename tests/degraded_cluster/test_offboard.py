@@ -6,19 +6,19 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.backup.certificate import is_successor_of
-from sloth.backup.offboarding import Offboarding, find_offboarding, with_offboarding, without_backup_step
+from sloth.backup.read_key_certificate import is_successor_of
 from sloth.backup.state_entries import get_current_keys
+from sloth.backup.track_offboarding_progress import Offboarding, find_offboarding, with_offboarding, without_backup_step
 from sloth.certificates.unfinished_rotations import list_unfinished_rotations
-from sloth.cli.offboard import action, keys
+from sloth.cli.offboard import remove_ssh_keys, run_colleague_removal
 from sloth.errors import StateError, StepError
-from sloth.model import encryption
-from sloth.model.record import Record
+from sloth.model import secrets_at_rest_key_rotation
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.certificates import actions
-from sloth.phases import host_setup
+from sloth.phases import apply_custom_host_setup
 from sloth.ssh.keys import generate_key_pair
 
-COVERS = ("sloth/cli/offboard", "sloth/backup/offboarding.py", "sloth/certificates/unfinished_rotations.py")
+COVERS = ("sloth/cli/offboard", "sloth/backup/track_offboarding_progress.py", "sloth/certificates/unfinished_rotations.py")
 ANA, BOB = generate_key_pair("ana@laptop"), generate_key_pair("bob")
 LINES = f'  host:\n    authorizedKeys:\n      - "{ANA.public}"\n      - "{BOB.public}"  # stays\n'
 ROTATIONS = [f"certs rotate --{name}" for name in ("ssh-key", "ca", "service-account-key", "join-tokens", "encryption-key")]
@@ -28,7 +28,7 @@ ROTATIONS = [f"certs rotate --{name}" for name in ("ssh-key", "ca", "service-acc
 def team(world):
     """Toy hosts have no host set-up. `found` is what the search for the key prints on each node."""
     team = SimpleNamespace(found="")
-    world.monkeypatch.setattr(host_setup, "has_setup", lambda *_: False)
+    world.monkeypatch.setattr(apply_custom_host_setup, "has_setup", lambda *_: False)
     for host in world.living().values():
         host.on(r"(?s)getent passwd .*authorized_keys.*", lambda *_: team.found)
     world.edit("  pools:\n", f"{LINES}  pools:\n")
@@ -107,7 +107,9 @@ def test_killed_removal_is_reported_until_it_is_finished(world, team):
 def test_another_computer_with_an_outdated_checkout_finishes_the_removal(world, team):
     other, checkout = world.copy_home(), world.spec.read_text()
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(action, "rotate_keys", Mock(side_effect=StepError("step/failed", "cp-1: failed", hint="sloth health")))
+        patch.setattr(
+            run_colleague_removal, "rotate_keys", Mock(side_effect=StepError("step/failed", "cp-1: failed", hint="sloth health"))
+        )
         assert world.sloth("offboard ana --yes").exit_code
     world.spec.write_text(checkout)
     ((_, hint),) = list_unfinished(world, other)
@@ -124,14 +126,14 @@ def test_second_removal_also_checks_the_keys_of_the_first(world, team):
 
 
 def test_steps_of_a_later_removal_are_not_ticked_off(world, team):
-    later, rotate = Offboarding(name="bob", keys={}, steps=ROTATIONS), action.rotate_keys
+    later, rotate = Offboarding(name="bob", keys={}, steps=ROTATIONS), run_colleague_removal.rotate_keys
 
     def begin_later_removal(options, what, *, yes):
         if what == ["ca"]:
-            action._save_progress(options, later)
+            run_colleague_removal._save_progress(options, later)
         return rotate(options, what, yes=yes)
 
-    world.monkeypatch.setattr(action, "rotate_keys", begin_later_removal)
+    world.monkeypatch.setattr(run_colleague_removal, "rotate_keys", begin_later_removal)
     world.must("offboard ana --yes")
     assert find_offboarding(world.state.load()) == later
 
@@ -160,7 +162,7 @@ def test_state_in_the_final_backup_has_no_removal(steps, remains):
 
 def test_killed_rotation_of_the_encryption_key_is_reported(world):
     line = "certs rotate --encryption-key"
-    assert world.kill(f"{line} --yes", lambda _: not encryption.parse(world.state.load().encryption).settled)
+    assert world.kill(f"{line} --yes", lambda _: not secrets_at_rest_key_rotation.parse(world.state.load().encryption).settled)
     assert [hint for _, hint in list_unfinished(world)] == [f"sloth {line}"]
     world.must(f"{line} --yes")
     assert not list_unfinished(world)
@@ -218,6 +220,10 @@ def test_no_key_is_replaced_while_a_node_admits_the_colleague(world, team):
 
 def test_keys_of_pools_and_keys_with_options_are_removed():
     text = f"spec:\n  pools:\n    - name: a\n      host:\n        authorizedKeys:\n          - no-pty {ANA.public}\n"
-    found = keys.select_keys(keys.list_keys({"spec": {"host": {"authorizedKeys": [f"no-pty {ANA.public}", BOB.public]}}}), "ana")
+    found = remove_ssh_keys.select_keys(
+        remove_ssh_keys.list_keys({"spec": {"host": {"authorizedKeys": [f"no-pty {ANA.public}", BOB.public]}}}), "ana"
+    )
     assert list(found.values()) == ["ana@laptop"]
-    assert keys.YamlEditor(keys._without_keys(text, found)).get("spec", "pools", 0, "host") == {"authorizedKeys": []}
+    assert remove_ssh_keys.YamlEditor(remove_ssh_keys._without_keys(text, found)).get("spec", "pools", 0, "host") == {
+        "authorizedKeys": []
+    }

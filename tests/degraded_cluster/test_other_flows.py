@@ -12,8 +12,8 @@ from tests.degraded_cluster.rows import MORE_WORKERS, OTHER_GREETING
 COVERS = (
     "sloth/operations/reconcile",
     "sloth/gitops/reconcile_loop.py",
-    "sloth/cli/gitops.py",
-    "sloth/operations/addons/version_actions.py",
+    "sloth/cli/propose_and_reconcile_commands.py",
+    "sloth/operations/addons/upgrade_and_rollback_actions.py",
 )
 
 MOVED = "203.0.113.8/32"

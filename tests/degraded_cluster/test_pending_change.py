@@ -5,25 +5,25 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.change import spec_edit
+from sloth.cluster.change import update_spec_file
 from sloth.errors import ConfigError, StateError
-from sloth.operations.autoscaler.unfinished_work import require_no_unfinished_work
+from sloth.operations.autoscaler.check_unfinished_operations import require_no_unfinished_work
 from sloth.phases.nodes import zone_guard
-from sloth.phases.plan import plan_node_changes
+from sloth.phases.plan_node_changes import plan_node_changes
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts, with_applied_labels
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 
 COVERS = (
     "sloth/cluster/change",
     "sloth/cluster/change/pending.py",
     "sloth/cluster/change/cancel_removal.py",
-    "sloth/cluster/change/progress.py",
-    "sloth/cluster/change/review.py",
-    "sloth/cluster/change_context.py",
+    "sloth/cluster/change/save_pending_change.py",
+    "sloth/cluster/change/pre_change_safety_review.py",
+    "sloth/cluster/open_node_change_context.py",
     "sloth/model/pending_change.py",
-    "sloth/operations/autoscaler/unfinished_work.py",
+    "sloth/operations/autoscaler/check_unfinished_operations.py",
     "sloth/phases/nodes/zone_guard.py",
-    "sloth/operations/nodes/action_maintenance.py",
+    "sloth/operations/nodes/action_cordon_drain_reboot.py",
 )
 
 pytestmark = pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")
@@ -78,7 +78,7 @@ def test_spec_that_cannot_be_written_leaves_no_goal(world, monkeypatch):
     def refuse(*_):
         raise ConfigError("config/unwritable", "read-only", hint="ls")
 
-    monkeypatch.setattr(spec_edit, "write_spec_files", refuse)
+    monkeypatch.setattr(update_spec_file, "write_spec_files", refuse)
     before = world.state.load()
     assert "config/unwritable" in world.sloth("nodes remove work-1 --yes").output
     assert replace(world.state.load(), revision=before.revision, history=before.history) == before

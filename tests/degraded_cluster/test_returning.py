@@ -6,24 +6,24 @@ import pytest
 
 from sloth import registry
 from sloth.errors import KubernetesError
-from sloth.model.step import Ask
-from sloth.operations.certificates.phase_unreachable_nodes import DeferMeshKeys
+from sloth.model.node_step_types import Ask
+from sloth.operations.certificates.phase_defer_unreachable_nodes import DeferMeshKeys
 from sloth.phases.unreachable import build_stopped_error
-from sloth.testing.contract import sample_cluster
+from sloth.testing.plugin_contract_checks import sample_cluster
 from tests.degraded_cluster import toy
 from tests.unit.commands.restore_flow import ASIDE
 from tests.unit.commands.toy_update import override
 
 COVERS = (
-    "sloth/phases/nodes/catch_up.py",
+    "sloth/phases/nodes/apply_missed_changes.py",
     "sloth/phases/unreachable.py",
     "sloth/phases/require_all_nodes.py",
-    "sloth/phases/mesh/revoked_access.py",
+    "sloth/phases/mesh/track_pending_revocations.py",
     "sloth/phases/nodes/upgrade_node.py",
-    "sloth/operations/backup/unreachable_nodes.py",
+    "sloth/operations/backup/restore_skip_unreachable_nodes.py",
     "sloth/operations/backup/action_restore.py",
-    "sloth/operations/certificates/phase_unreachable_nodes.py",
-    "sloth/operations/certificates/locked_out_peers.py",
+    "sloth/operations/certificates/phase_defer_unreachable_nodes.py",
+    "sloth/operations/certificates/report_key_rotation_lockouts.py",
     "sloth/model/missed_changes.py",
     "sloth/operations/images",
     "sloth/phases/backup/key.py",

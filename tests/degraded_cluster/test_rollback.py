@@ -14,22 +14,22 @@ from sloth.backup.state_entries import (
     with_unfinished_restore,
 )
 from sloth.model import missed_changes
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
+from sloth.model.node_step_types import Do
 from sloth.model.secret import Secret
-from sloth.model.step import Do
 from sloth.operations.certificates.actions import ROTATION_TEXTS
-from sloth.runtime.api_access import connection
+from sloth.runtime.connect_kubernetes_client import connection
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.test_ssh_key import TRUST
 from tests.degraded_cluster.world import AT_HOME
 from tests.unit.commands import toy_api
 
 COVERS = (
-    "sloth/operations/state/rollback_keys.py",
+    "sloth/operations/state/keep_new_keys_on_rollback.py",
     "sloth/operations/state/actions.py",
-    "sloth/cluster/imported_state.py",
+    "sloth/cluster/check_imported_state.py",
     "sloth/cluster/refresh",
-    "sloth/phases/unknown_encryption_keys.py",
+    "sloth/phases/check_state_has_encryption_keys.py",
     "sloth/phases/mesh/key.py",
     "sloth/operations/certificates/actions.py",
 )

@@ -10,22 +10,22 @@ from sloth.cluster.change.batches import Batch
 from sloth.cluster.change.control_plane_move import check_server_move
 from sloth.errors import ConfigError
 from sloth.kube import Client
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.virtual_ip import VirtualIpSpec
-from sloth.phases.plan import plan_node_changes
-from sloth.runtime.spec import load
+from sloth.phases.plan_node_changes import plan_node_changes
+from sloth.runtime.load_spec_and_state import load
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.test_pending_change_kills import IS_LONG, list_machines, watch
 from tests.degraded_cluster.world import DegradedCluster, build
 
 COVERS = (
     "sloth/cluster/change/control_plane_move.py",
-    "sloth/phases/nodes/server_move.py",
-    "sloth/phases/nodes/old_nodes.py",
-    "sloth/phases/volumes/pool_volumes.py",
+    "sloth/phases/nodes/control_plane_move_checks.py",
+    "sloth/phases/nodes/keep_until_replaced.py",
+    "sloth/phases/volumes/list_pool_disk_data.py",
     "sloth/phases/nodes/remove.py",
     "sloth/cluster/replace_guard.py",
-    "sloth/operations/recover/unfinished_move.py",
+    "sloth/operations/recover/defer_control_plane_move_to_up.py",
 )
 
 pytestmark = pytest.mark.filterwarnings("ignore:This process:DeprecationWarning")

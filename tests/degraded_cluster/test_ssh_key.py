@@ -7,20 +7,20 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.model.record import Record
-from sloth.phases import ssh_key
-from sloth.runtime.logins import generate_ssh_key
-from sloth.state.ssh_keys import with_newer_ssh_keys
+from sloth.model.saved_cluster_state import Record
+from sloth.phases import rotate_ssh_keys
+from sloth.runtime.build_ssh_logins import generate_ssh_key
+from sloth.state.keep_ssh_key_on_rollback import with_newer_ssh_keys
 from tests.degraded_cluster import props
 from tests.degraded_cluster.test_returning import RESTORE, ROTATE_SSH_KEY, assert_only_present_key_opens
 from tests.degraded_cluster.world import AT_HOME
 
 COVERS = (
-    "sloth/phases/machines/current_ssh_key.py",
-    "sloth/phases/ssh_key.py",
-    "sloth/operations/state/rollback_keys.py",
-    "sloth/state/ssh_keys.py",
-    "sloth/runtime/logins.py",
+    "sloth/phases/machines/outdated_ssh_key_guard.py",
+    "sloth/phases/rotate_ssh_keys.py",
+    "sloth/operations/state/keep_new_keys_on_rollback.py",
+    "sloth/state/keep_ssh_key_on_rollback.py",
+    "sloth/runtime/build_ssh_logins.py",
 )
 
 TRUST = "up --yes --trust-import --allow-data-loss"
@@ -189,7 +189,7 @@ def test_a_confirmed_key_stays_while_nodes_are_off(world):
 
 
 def test_the_key_stays_at_a_cloud_that_cannot_change_it(world, monkeypatch):
-    monkeypatch.setattr(ssh_key, "find_cloud", lambda name: SimpleNamespace(name=name, ssh_keys=None))
+    monkeypatch.setattr(rotate_ssh_keys, "find_cloud", lambda name: SimpleNamespace(name=name, ssh_keys=None))
     key = world.state.load().ssh_key
     world.machines.delete([name for name in world.living() if name != AT_HOME])
     world.must(RESTORE)

@@ -18,13 +18,13 @@ from tests.degraded_cluster.rows import READING, ROWS, WITHOUT_ROW
 COVERS = (
     "sloth/phases/unreachable.py",
     "sloth/phases/require_all_nodes.py",
-    "sloth/phases/nodes/catch_up.py",
+    "sloth/phases/nodes/apply_missed_changes.py",
     "sloth/phases/discovery.py",
-    "sloth/phases/find_server.py",
+    "sloth/phases/find_control_plane_node.py",
     "sloth/runtime/skipped_nodes.py",
-    "sloth/runtime/stopped_nodes.py",
-    "sloth/runtime/destructive_commands.py",
-    "sloth/runtime/partial_dry_run.py",
+    "sloth/runtime/warn_about_stopped_nodes.py",
+    "sloth/runtime/destructive_command_dry_run.py",
+    "sloth/runtime/dry_run_until_first_change.py",
 )
 
 # Situation -> the node that is away, and how it comes about.

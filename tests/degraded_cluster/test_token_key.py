@@ -5,9 +5,9 @@ import pytest
 from tests.degraded_cluster import toy
 
 COVERS = (
-    "sloth/operations/certificates/phase_service_account_key.py",
-    "sloth/operations/certificates/phase_await_servers.py",
-    "sloth/certificates/token_keys.py",
+    "sloth/operations/certificates/phase_rotate_service_account_key.py",
+    "sloth/operations/certificates/phase_wait_for_control_plane.py",
+    "sloth/certificates/service_account_key_type.py",
     "sloth/certificates/token_renewal.py",
     "sloth/operations/certificates/actions.py",
 )

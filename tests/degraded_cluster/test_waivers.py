@@ -7,17 +7,17 @@ import pytest
 
 from sloth.kube import Client
 from sloth.runtime.spec_location import remember_spec_location
-from sloth.runtime.terminal_user import TerminalUser
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
 from tests.degraded_cluster import props
 from tests.degraded_cluster.world import DegradedCluster, build
 from tests.screen import run_on_screen
 
 COVERS = (
-    "sloth/runtime/waivers.py",
+    "sloth/runtime/prompt_for_override_flags.py",
     "sloth/runtime/confirmation.py",
-    "sloth/runtime/spec_conflicts.py",
+    "sloth/runtime/refuse_wrong_spec.py",
     "sloth/cluster/data_loss_consent.py",
-    "sloth/model/waiver.py",
+    "sloth/model/overridable_refusal.py",
 )
 
 REMOVE = "nodes remove work-2"

@@ -8,9 +8,9 @@ from __future__ import annotations
 import json
 import re
 
-from sloth.certificates.token_keys import TokenKeys
-from sloth.mesh import guests
-from sloth.model.step import Ask, Do, Put, Wait
+from sloth.certificates.service_account_key_type import TokenKeys
+from sloth.mesh import client_and_link_setup_steps
+from sloth.model.node_step_types import Ask, Do, Put, Wait
 from sloth.operations.certificates.generate_keys import derive_public_key
 from tests.unit.commands import restore_flow, toy, toy_nodes
 from tests.unit.commands.restore_flow import API, DATA, MEMBER, UNPACKED, Saving
@@ -94,7 +94,7 @@ class Able(Saving):
 
 
 def _encryption(cluster):
-    from sloth.model.encryption import parse
+    from sloth.model.secrets_at_rest_key_rotation import parse
 
     return "+".join(parse(cluster.record.encryption).providers)
 
@@ -157,7 +157,7 @@ def _probe(host):
 
 def _inspect(host, match):
     lines = [line for line in toy._inspect(host, match).splitlines() if not line.startswith("kube.")]
-    applied = ["guests.applied=ok"] if host.has(guests.SCRIPT) else []
+    applied = ["guests.applied=ok"] if host.has(client_and_link_setup_steps.SCRIPT) else []
     return "\n".join([*_probe(host), *applied, *lines])
 
 

@@ -20,16 +20,16 @@ import typer.testing
 from sloth import registry
 from sloth.backup.state_entries import with_keys
 from sloth.cli.main import app
-from sloth.clouds import public_address
+from sloth.clouds import detect_own_public_ip
 from sloth.errors import ConnectError
 from sloth.model.plan import MachineRequest
-from sloth.runtime import api_access, api_transport, direct_route
+from sloth.runtime import api_route_with_fallback, connect_kubernetes_client, kube_transport_for_phases
 from sloth.ssh import api_tunnel, download
-from sloth.ssh import session as ssh
+from sloth.ssh import step_batch_session as ssh
 from sloth.ssh.keys import parse_private_key, strip_key_comment
 from sloth.ssh.unreachable import UnreachableNodes
 from sloth.testing import FakeMachines
-from sloth.testing.host import Unexpected
+from sloth.testing.fake_host import Unexpected
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.api import Api
 from tests.kube.addons.toy import only_hello
@@ -226,12 +226,12 @@ class DegradedCluster(World):
         monkeypatch.setattr(ssh, "SshTransport", lambda: Transport(self))
         monkeypatch.setattr(ssh, "interactive", lambda login, *_: self.reach(login) or 0)
         monkeypatch.setattr(download, "download_file", self._fetch)
-        monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: self.api)
-        monkeypatch.setattr(api_access, "parse_kubeconfig", self.api.connection_in)
+        monkeypatch.setattr(kube_transport_for_phases, "KubeTransport", lambda *_, **__: self.api)
+        monkeypatch.setattr(connect_kubernetes_client, "parse_kubeconfig", self.api.connection_in)
         monkeypatch.setattr(api_tunnel, "SshRoute", self.api.route)
-        monkeypatch.setattr(direct_route, "DirectFirstRoute", lambda *_: None)
+        monkeypatch.setattr(api_route_with_fallback, "DirectFirstRoute", lambda *_: None)
         monkeypatch.setattr(os, "fsync", lambda _descriptor: None)  # no test here cuts the power
-        monkeypatch.setattr(public_address, "ask", lambda *_: self.machines.operator)
+        monkeypatch.setattr(detect_own_public_ip, "ask", lambda *_: self.machines.operator)
         shutil.rmtree(self.directory / "addons", ignore_errors=True)
         only_hello(self.directory, monkeypatch)
         monkeypatch.chdir(self.directory)
@@ -304,7 +304,7 @@ class DegradedCluster(World):
 
 
 def _encryption(record):
-    from sloth.model.encryption import parse as parse_keys
+    from sloth.model.secrets_at_rest_key_rotation import parse as parse_keys
 
     now = parse_keys(record.encryption)
     return now.settled, len(now.providers)

@@ -8,7 +8,7 @@ from shlex import quote
 
 from sloth.backup.rollback import RollbackPoint, with_rollback_point
 from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
-from sloth.model.step import Do, Put
+from sloth.model.node_step_types import Do, Put
 from tests.tools import missing, require
 from tests.unit.distributions.kubeadm import clusters as kubeadm
 from tests.unit.k3s_family import clusters as rancher

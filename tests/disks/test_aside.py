@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.aside import ASIDE, keep_copy_step, reset_step, restore_old_data_step, set_aside_step
-from sloth.etcd.access import EtcdAccess
-from sloth.testing.script import rehearse
+from sloth.backup.move_node_data_aside import ASIDE, keep_copy_step, reset_step, restore_old_data_step, set_aside_step
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.testing.dry_run_script_steps import rehearse
 from tests.disks.box import GENERATION, Box
 
 # From the Nth change on, none happens any more, as after a kill.

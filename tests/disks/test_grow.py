@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.phases.machines.file_systems import list_grow_steps
+from sloth.phases.machines.grow_file_systems import list_grow_steps
 from tests.tools import missing, system
 
 TOOLS = {"mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "sfdisk": "fdisk", "growpart": "cloud-guest-utils"}

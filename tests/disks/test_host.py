@@ -5,12 +5,12 @@ from dataclasses import replace
 import pytest
 
 from sloth.model.spec import AddonSpec
-from sloth.node_setup.data_disks import SCRIPT
-from sloth.node_setup.host_inventory import LIST, restore_host_step
+from sloth.node_setup.track_and_undo_host_changes import LIST, restore_host_step
+from sloth.node_setup.wait_for_data_disks import SCRIPT
 from sloth.phases.host_ownership import build_host_ownership_query
-from sloth.phases.hosts.inventory import build_prepare_inventory_steps
-from sloth.phases.prepare import build_prepare_scripts
-from sloth.testing.script import rehearse
+from sloth.phases.hosts.record_changes_for_undo import build_prepare_inventory_steps
+from sloth.phases.prepare_hosts_for_kubernetes import build_prepare_scripts
+from sloth.testing.dry_run_script_steps import rehearse
 from tests.disks.box import Box
 
 POD = "/var/lib/kubelet/pods/0a1b2c3d-0a1b-0a1b-0a1b-0a1b2c3d4e5f"

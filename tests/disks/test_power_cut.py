@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from sloth.contracts.artifact_delivery import deliver
+from sloth.contracts.artifact_install_steps import deliver
 from sloth.engine.shell import render_batch
-from sloth.k3s_family.config import render_containerd_config
-from sloth.model.step import Ask, Do, Put, Upload
+from sloth.k3s_family.render_config_files import render_containerd_config
+from sloth.model.node_step_types import Ask, Do, Put, Upload
 from sloth.phases.completion_marker import with_stamp
-from sloth.phases.hosts.loaded_images import build_image_import_steps
+from sloth.phases.hosts.copy_images_to_new_nodes import build_image_import_steps
 from sloth.ssh.upload import render_receive_script
 from tests.mirrored import find_newest
 from tests.tools import missing, system

@@ -6,13 +6,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.down_action import take_down
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
-from sloth.config.rules import clouds
-from sloth.dns.zone import OctoDns
+from sloth.config.rules import cloud_access_and_dns_checks
+from sloth.dns.publish_api_records import OctoDns
 from sloth.errors import SlothError
-from sloth.model.dns_records import NamePlan
+from sloth.model.api_dns_record_types import NamePlan
 from sloth.operations.backup.action_restore import restore_backup
 from tests.dns.servers import KEY, ZONE, free_port
 from tests.unit.commands.restore_flow import standing
@@ -24,7 +24,9 @@ with_bind = pytest.mark.parametrize("service", ["bind"], indirect=True)
 
 @pytest.fixture
 def world(tmp_path, monkeypatch, service):
-    monkeypatch.setattr(clouds, "_can_be_public", lambda *_: True)  # the toy's provider has the name of local containers
+    monkeypatch.setattr(
+        cloud_access_and_dns_checks, "_can_be_public", lambda *_: True
+    )  # the toy's provider has the name of local containers
     found = World(tmp_path).install(monkeypatch)
     write(found, service)
     return found
@@ -134,7 +136,7 @@ def test_a_missing_extra_stops_up_before_any_machine_exists(world, monkeypatch):
 
 @with_bind
 def test_a_restore_after_down_publishes_the_name_with_the_new_id(tmp_path, monkeypatch, service):
-    monkeypatch.setattr(clouds, "_can_be_public", lambda *_: True)
+    monkeypatch.setattr(cloud_access_and_dns_checks, "_can_be_public", lambda *_: True)
     world = standing(tmp_path, monkeypatch)
     old_id = world.state.load().cluster_id
     take_down(world.options, yes=True)

@@ -11,9 +11,9 @@ import dns.update
 import pytest
 from octodns_bind import Rfc2136Provider
 
-from sloth.dns.zone import OctoDns
+from sloth.dns.publish_api_records import OctoDns
 from sloth.errors import SlothError
-from sloth.model.dns_records import NamePlan
+from sloth.model.api_dns_record_types import NamePlan
 from tests.dns.servers import KEY, ZONE
 
 NAME = NamePlan(cluster="shop", host=f"api.{ZONE}", zone=ZONE, ttl=60, targets=("192.0.2.1", "192.0.2.2", "2001:db8:0::1"))

@@ -15,8 +15,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from sloth.cluster.command_requirements import PLAN
-from sloth.model.artifact import Delivery
+from sloth.cluster.up_and_plan_requirements import PLAN
+from sloth.model.node_binary_and_image_types import Delivery
 from tests.clouds.fakes.rest import endpoints
 from tests.e2e.cluster import Bed, docker
 
@@ -25,7 +25,7 @@ from tests.e2e.cluster import Bed, docker
 DRIVER = """
 import dataclasses, ipaddress, socket, sys
 from sloth import registry
-from sloth.pulumi.machines import CloudMachines
+from sloth.pulumi.manage_cloud_machines import CloudMachines
 local = sys.modules[type(registry.provider("local")).__module__ + ".profile"]
 profile = local.profile(sys.argv.pop(1), baked=True)
 
@@ -68,8 +68,8 @@ class Lab:
         """Build the servers' image, with or without Kubernetes."""
         from sloth import registry
         from sloth.config.default_addons import with_defaults
-        from sloth.runtime.artifacts import prepare_deliveries
-        from sloth.runtime.spec import make_default_spec
+        from sloth.runtime.fetch_node_artifacts import prepare_deliveries
+        from sloth.runtime.load_spec_and_state import make_default_spec
 
         loaded = make_default_spec()
         loaded = replace(loaded, spec=with_defaults(loaded.spec, None))

@@ -4,7 +4,7 @@ import re
 import secrets
 import tarfile
 
-from sloth.artifacts.oci_archive import write_image
+from sloth.artifacts.write_oci_archive import write_image
 from tests import tools
 from tests.e2e.cluster import docker, eventually
 

@@ -16,15 +16,15 @@ from pathlib import Path
 
 from sloth import registry
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.selection import list_default_addons
+from sloth.addon_manager.select_and_order_addons import list_default_addons
+from sloth.artifacts.artifact_list_json_format import dump_index, parse_index, to_index_entry
 from sloth.artifacts.blob_store import Store
 from sloth.artifacts.build_from_source.go_builder import GoBuilder
-from sloth.artifacts.index_format import dump_index, parse_index, to_index_entry
-from sloth.artifacts.mirror import INDEX
+from sloth.artifacts.local_mirror_directory import INDEX
 from sloth.artifacts.mirror_layout import Variant
-from sloth.files.paths import cache_dir
-from sloth.model.artifact import Artifact, Need
-from sloth.runtime.artifacts import source_dirs
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.node_binary_and_image_types import Artifact, Need
+from sloth.runtime.fetch_node_artifacts import source_dirs
 from tests.standins.build import StandIn, build, build_etcd
 
 

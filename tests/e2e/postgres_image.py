@@ -10,7 +10,7 @@ import tarfile
 from pathlib import Path
 
 from sloth.applications.postgres import choose_image
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from tests import tools
 
 MAJOR = "18"
@@ -39,14 +39,14 @@ def write_official_archive(folder: Path, reference: str = REFERENCE) -> Path:
     """Write the image into a file in the folder, and return its path."""
     server = folder / "postgres-server.tar"
     _write_server_layer(server)
-    layers = [oci_archive.file_blob(oci_archive.LAYER, path) for path in (tools.debian_layer(*PACKAGES), server)]
+    layers = [write_oci_archive.file_blob(write_oci_archive.LAYER, path) for path in (tools.debian_layer(*PACKAGES), server)]
     rootfs = {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]}
     config = {"architecture": "amd64", "os": "linux", "config": CONFIG, "rootfs": rootfs}
     archive = folder / "postgres-official.tar"
-    oci_archive.write_archive(
+    write_oci_archive.write_archive(
         archive,
         reference,
-        config=oci_archive.bytes_blob(oci_archive.CONFIG, oci_archive.encode_canonical_json(config)),
+        config=write_oci_archive.bytes_blob(write_oci_archive.CONFIG, write_oci_archive.encode_canonical_json(config)),
         layers=layers,
     )
     server.unlink()

@@ -6,7 +6,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from sloth.artifacts.oci_archive import write_image
+from sloth.artifacts.write_oci_archive import write_image
 from tests.tools import require
 
 

@@ -10,7 +10,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from tests.e2e.cluster import docker
 from tests.e2e.test_existing_hosts import DRIVER, Hosts, container_at
 

@@ -21,7 +21,7 @@ from tests.mirrored import newest
 DRIVER = """
 import dataclasses, sys
 from sloth import registry
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 plugin = registry.provider("ssh")
 local = sys.modules[type(registry.provider("local")).__module__ + ".profile"]
 profile = dataclasses.replace(local.profile(sys.argv.pop(1), baked=False), quick_start=False)
@@ -53,7 +53,7 @@ class Hosts:
     def make(self, names=("a", "b"), options=None):
         from sloth import registry
         from sloth.config.load import load_recorded_spec
-        from sloth.model.artifact import Delivery
+        from sloth.model.node_binary_and_image_types import Delivery
         from sloth.model.plan import MachineRequest
         from sloth.ssh.keys import generate_key_pair
 
@@ -86,7 +86,7 @@ class Hosts:
         self.cgroup = "1" if machines[0].profile.kubelet.get("failCgroupV1") is False else "2"
 
     def serve(self):
-        from sloth.files.paths import cache_dir
+        from sloth.files.data_and_cache_directories import cache_dir
 
         if not self.mirror.exists():
             shutil.copytree(cache_dir() / "mirror", self.mirror)

@@ -9,12 +9,12 @@ import shutil
 from pathlib import Path
 
 from sloth.addon_manager.definition import load_addon
+from sloth.artifacts.artifact_list_json_format import dump_index, parse_unknown_fields
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.index_format import dump_index, parse_unknown_fields
-from sloth.artifacts.mirror import INDEX, Mirror
+from sloth.artifacts.local_mirror_directory import INDEX, Mirror
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.oci_archive import open_replacement, write_image
-from sloth.files.paths import cache_dir
+from sloth.artifacts.write_oci_archive import open_replacement, write_image
+from sloth.files.data_and_cache_directories import cache_dir
 from tests import release_files, tools
 
 VERSION = "3.7.1"  # the only 3.7 in conda-forge: it stands in for every version of the addon

@@ -12,7 +12,7 @@ from types import MappingProxyType
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 
 

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from sloth.engine.shell import has_failed
 from sloth.errors import ConnectError
 from sloth.model.node import Login
-from sloth.model.step import Do, Put, Result, Step, Upload
-from sloth.testing.host import Unexpected, command
+from sloth.model.node_step_types import Do, Put, Result, Step, Upload
+from sloth.testing.fake_host import Unexpected, command
 
 Answer = Result | str | Callable[[Step], Result | str]
 

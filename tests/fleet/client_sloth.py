@@ -9,14 +9,14 @@ from pathlib import Path
 
 from sloth.engine.event_bus import EventBus
 from sloth.engine.fan_out import fan_out
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.operation_log import Journal
 from sloth.engine.script_runner import run_script
-from sloth.engine.stop import Stop
-from sloth.model.event import Event
 from sloth.model.node import Login
+from sloth.model.node_step_types import Ask, Do, Put, Result, Script, Step
+from sloth.model.progress_event_types import Event
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Script, Step
-from sloth.ssh.session import SshSession, SshTransport
+from sloth.ssh.step_batch_session import SshSession, SshTransport
 from tests.fleet import job
 
 WIDTH = 50  # as many threads as the floor and pyinfra have

@@ -7,10 +7,10 @@ from sloth import registry
 from sloth.addon_manager.definition import load_addon
 from sloth.artifacts.blob_store import Store
 from sloth.artifacts.build_from_source.go_builder import GoBuilder
-from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.mirror_layout import Variant
-from sloth.files.paths import cache_dir
-from sloth.model.artifact import Need
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.node_binary_and_image_types import Need
 from tests import release_files
 from tests.e2e.long.addons.images import IMAGES
 

@@ -10,9 +10,9 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts.build_from_source import debian_layer
-from sloth.artifacts.provisioning import ensure_artifacts
-from sloth.files.paths import cache_dir
-from sloth.runtime.artifacts import source_dirs
+from sloth.artifacts.download_or_build_all import ensure_artifacts
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.runtime.fetch_node_artifacts import source_dirs
 from tests import tools
 
 KUBEADM = registry.distribution("kubeadm")

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.model.node import Machine
-from sloth.operations.autoscaler import worker
+from sloth.operations.autoscaler import background_scaling_loop
 from sloth.operations.autoscaler.grpc_messages import get_message_class
 from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds.fakes import aws, hcloud
@@ -47,7 +47,7 @@ def scaled(tmp_path, monkeypatch):
         monkeypatch.delenv(name)
     world = CloudWorld(tmp_path).install(monkeypatch)
     monkeypatch.setattr(registry, "provider", providers)
-    monkeypatch.setattr(worker, "RETRY", 0.0)
+    monkeypatch.setattr(background_scaling_loop, "RETRY", 0.0)
     (tmp_path / "cache").mkdir()
     (tmp_path / "cache" / "engine").symlink_to(cache / "engine")
     with ExitStack() as clouds, ExitStack() as stack:

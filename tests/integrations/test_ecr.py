@@ -11,7 +11,7 @@ import yaml
 
 from sloth.artifacts.blob_store import Store
 from sloth.artifacts.build_from_source.go_builder import GoBuilder
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from tests.e2e.cloud_bed import Lab
 from tests.providers.namespace import loopback_only
 from tests.unit.node_setup.test_credential_provider import NEED, prepare, read_flags

@@ -16,7 +16,7 @@ import pytest
 from sloth import __version__
 from sloth.config.starter_specs import render_starter_spec
 from sloth.kube import Client
-from sloth.runtime.api_access import parse_kubeconfig
+from sloth.runtime.connect_kubernetes_client import parse_kubeconfig
 from sloth.testing import FakeMachines
 from tests.tools import conda
 from tests.unit.commands.world import SPEC

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from sloth.contracts.secret_ref import resolve
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.errors import CredentialsError
 from tests.e2e.cluster import eventually
 from tests.ports import free_port

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 
 from sloth.cli.entry import run
-from sloth.cluster import up_action
+from sloth.cluster import create_or_update_cluster
 from sloth.errors import NotWorking
-from sloth.model.volume import Volume
+from sloth.model.local_volume_types import Volume
 from sloth.phases.volumes import guard
 from tests.unit.commands.world import World
 
@@ -36,6 +36,11 @@ if __name__ == "__main__":
         volume = Volume(name="pv-1", claim="shop/orders", bound=True, nodes=((folder / "volume").read_text(),))
         guard.list_volumes = lambda *_, **__: [volume]
     if (folder / "broken").exists():
-        describe, error = up_action.describe_result, NotWorking("addons/not-ready", "shop is not ready", hint="sloth status")
-        up_action.describe_result = lambda *given: replace(describe(*given), failure=error, reports_failure=True, exit=error.exit)
+        describe, error = (
+            create_or_update_cluster.describe_result,
+            NotWorking("addons/not-ready", "shop is not ready", hint="sloth status"),
+        )
+        create_or_update_cluster.describe_result = lambda *given: replace(
+            describe(*given), failure=error, reports_failure=True, exit=error.exit
+        )
     run()

@@ -42,7 +42,7 @@ def built_server(minor: str) -> Path:
     """The image archive of that minor's API server, built once on each machine."""
     from sloth.artifacts.blob_store import Store
     from sloth.artifacts.build_from_source.go_builder import GoBuilder
-    from sloth.runtime.artifacts import source_dirs
+    from sloth.runtime.fetch_node_artifacts import source_dirs
 
     kubeadm = registry.distribution("kubeadm")
     version = next(each for each in kubeadm.versions() if each.startswith(f"v{minor}."))

@@ -18,8 +18,7 @@ from sloth.kube._async.rollout import AsyncRollout
 from sloth.kube._sync.maintenance import Maintenance
 from sloth.kube._sync.manifests import Manifests
 from sloth.kube._sync.rollout import Rollout
-from sloth.kube.api import Page, Select
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.manifests_api_types import Proposal
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation, Oidc
 from sloth.kube.faults import ApiError
 from sloth.kube.informer_async import AsyncSubscription
@@ -27,12 +26,13 @@ from sloth.kube.informer_store import Store, Subscription
 from sloth.kube.pool import Clients
 from sloth.kube.resource import Resource
 from sloth.kube.retry import Policy
+from sloth.kube.selectors_patches_and_pages import Page, Select
+from sloth.kube.streams.pod_port_connection import AsyncTunnel, Tunnel
 from sloth.kube.streams.process import Done, Process
 from sloth.kube.streams.process_async import AsyncProcess
-from sloth.kube.streams.tunnel import AsyncTunnel, Tunnel
 from sloth.kube.watch import Event
 from sloth.kube.workloads.log_lines import LogLine
-from sloth.kube.workloads.view import View
+from sloth.kube.workloads.typed_view_base import View
 from sloth.kube.workloads.views import VIEWS
 from tests.kube.examples import public
 

@@ -7,14 +7,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import ManyErrors, UsageError
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube import ApiError
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.plan import make_plan
+from sloth.kube.applying.apply_set_members import PART_OF, Entry, compute_apply_set_id, members, parent
 from sloth.kube.applying.field_diff import Field, diff_objects
-from sloth.kube.applying.inventory import PART_OF, Entry, compute_apply_set_id, members, parent
-from sloth.kube.applying.manifests import parse_manifests
-from sloth.kube.applying.plan import ApplySet
+from sloth.kube.applying.parse_manifests import parse_manifests
+from sloth.kube.applying.plan_types import ApplySet
 from tests.kube.test_contract import CRD, config, deployment, remove_widgets
 
 WIDGET = {"apiVersion": "sloth.test/v1", "kind": "Widget", "metadata": {"name": "w"}, "spec": {"size": 1}}

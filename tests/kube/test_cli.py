@@ -9,7 +9,7 @@ import yaml
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.testing.kube import Fault
 from tests.kube.command import command
 from tests.kube.test_contract import config
@@ -144,8 +144,8 @@ def test_logs_are_passed_on_as_they_are(fake, tmp_path, monkeypatch):
 
 
 def test_the_cluster_of_the_spec_in_this_folder_comes_before_the_users_kubeconfig(fake, tmp_path, monkeypatch):
-    from sloth.model.record import Record
-    from sloth.runtime import api_access as reach
+    from sloth.model.saved_cluster_state import Record
+    from sloth.runtime import connect_kubernetes_client as reach
 
     entry = {
         "clusters": [{"name": "s", "cluster": {"server": fake.url}}],

@@ -10,7 +10,7 @@ import pytest
 from sloth.cli.kube.command import run
 from sloth.kube.connection import Connection
 from sloth.kube.http_sync import Connections, Stream
-from sloth.kube.proxies import find_proxy_url
+from sloth.kube.select_http_proxy import find_proxy_url
 from sloth.kube.wire import Answer, Broken, Request
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"

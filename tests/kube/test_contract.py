@@ -9,10 +9,10 @@ import pytest
 
 from sloth.errors import ConnectError, CredentialsError, UsageError
 from sloth.kube import ApiError, AsyncClient, Client, Connection, Impersonation, Informer
-from sloth.kube.api import Select
 from sloth.kube.builtin_kinds import BUILTIN
 from sloth.kube.connection import ExecPlugin
 from sloth.kube.generator_calls import request_object
+from sloth.kube.selectors_patches_and_pages import Select
 from sloth.kube.watch import Watch
 from sloth.kube.wire import JSON, Request, dumps
 from sloth.model.secret import Secret

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.fleet.plans.nodes import plan_maintenance_by_api
+from sloth.fleet.plans.plan_node_maintenance import plan_maintenance_by_api
 from sloth.health import nodes as health
 from sloth.kube import AsyncClient, Client
 from sloth.kube._sync import balancers
@@ -16,7 +16,7 @@ from sloth.kube.workloads.drain_rules import Rules, silent
 from sloth.kube.workloads.triage import Allow
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL, TO_BE_DELETED
 from sloth.node_setup.kubectl.uncordon import uncordon_step
-from sloth.operations.autoscaler.phase_keep import undo_autoscaler_cordon
+from sloth.operations.autoscaler.phase_keep_protected_node import undo_autoscaler_cordon
 from sloth.phases.drain import build_drain_rules, drain_nodes
 from tests.kube.real import RealKube
 from tests.kube.workloads.conftest import make_node

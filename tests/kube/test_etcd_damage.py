@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from sloth.health.data_corruption import find_corruption_message
+from sloth.health.detect_corruption_in_logs import find_corruption_message
 from tests.kube.real import binary
 from tests.mirrored import find_newest, newest
 from tests.ports import free_port

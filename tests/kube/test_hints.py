@@ -11,7 +11,7 @@ from tests.kube.test_contract import config, deployment
 from tests.kube.workloads.conftest import make_node
 from tests.kube.workloads.things import pod
 
-COVERS = ("sloth/cli/kube/error_hints.py",)
+COVERS = ("sloth/cli/kube/add_cluster_to_error_hints.py",)
 
 
 @pytest.fixture

@@ -1,6 +1,6 @@
 """Which settings of a pod reach into its node."""
 
-from sloth.kube.pod_security import list_host_access
+from sloth.kube.pod_security_violations import list_host_access
 
 
 def test_only_capabilities_beyond_the_baseline_count():

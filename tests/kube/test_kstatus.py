@@ -5,7 +5,7 @@ import pytest
 from sloth.errors import KubernetesError
 from sloth.kube._sync.wait import wait_current
 from sloth.kube.builtin_kinds import BUILTIN
-from sloth.kube.kstatus import health
+from sloth.kube.object_readiness import health
 from sloth.kube.wire import Answer
 from tests.kube.played import Played
 from tests.kube.test_contract import config

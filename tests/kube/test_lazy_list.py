@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.kube.lazy_list import decode_page_lazily
+from sloth.kube.decode_list_pages_lazily import decode_page_lazily
 from sloth.kube.wire import Answer
 from tests.kube.conftest import QUICK
 from tests.kube.test_contract import config

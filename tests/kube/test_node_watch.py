@@ -7,7 +7,7 @@ from contextlib import contextmanager
 import pytest
 
 from sloth.kube import Client
-from sloth.node_setup.kubectl.api import wait_for_node_ready
+from sloth.node_setup.kubectl.api_and_node_readiness import wait_for_node_ready
 from tests.kube.real import RealKube
 
 pytestmark = pytest.mark.kube

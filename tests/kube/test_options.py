@@ -11,7 +11,7 @@ import pytest
 
 import sloth.cli.kube
 from sloth.cli.kube import kubectl_differences as words
-from sloth.cli.kube.arguments import Argument, Parameter, list_cli_parameters
+from sloth.cli.kube.declare_subcommands import Argument, Parameter, list_cli_parameters
 from sloth.cli.kube.subcommand_lookup import find
 from sloth.errors import UsageError
 from tests.kube.verbs import parsers

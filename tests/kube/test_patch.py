@@ -7,7 +7,7 @@ RFC 7396, appendix A (those that a ConfigMap's data can hold); RFC 6902, appendi
 import pytest
 
 from sloth.kube import ApiError
-from sloth.testing.kube_patch import json_patch, merge_patch
+from sloth.testing.fake_kube_patch import json_patch, merge_patch
 from tests.kube.test_contract import deployment
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from sloth.errors import KubernetesError
 from sloth.kube.plain_table import align_columns
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.text_formatting import make_printable
 from sloth.terminal.error_panel import print_error
 from sloth.testing.kube import Fault

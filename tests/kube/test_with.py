@@ -17,14 +17,14 @@ from ssl import create_default_context
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.kube import Client
 from sloth.kube.connection import Impersonation
 from sloth.kube.kubeconfig import load
-from sloth.kube.streams.relay import MAX_BODY
-from sloth.kube.streams.splice import splice_sockets
-from sloth.runtime.programs import kubectl_helm
-from sloth.runtime.programs.environment import grant_access
+from sloth.kube.streams.copy_between_sockets import splice_sockets
+from sloth.kube.streams.local_api_proxy_server import MAX_BODY
+from sloth.runtime.programs import find_kubectl_and_helm
+from sloth.runtime.programs.grant_cluster_access import grant_access
 from tests.kube.command import command
 from tests.kube.conftest import QUICK
 from tests.kube.streams.conftest import pods  # noqa: F401
@@ -186,8 +186,8 @@ def test_only_a_namespace_that_was_asked_for_overrules_that_of_helm(kube, monkey
 
 
 def test_the_pinned_kubectl_fits_cluster_and_machine(monkeypatch):
-    monkeypatch.setattr(kubectl_helm, "get_local_platform", lambda: ("darwin", "arm64"))
-    need = kubectl_helm.choose_kubectl("1.36")
+    monkeypatch.setattr(find_kubectl_and_helm, "get_local_platform", lambda: ("darwin", "arm64"))
+    need = find_kubectl_and_helm.choose_kubectl("1.36")
     assert need.version.startswith("v1.36.")
     assert need.checksum_url.endswith("/bin/darwin/{arch}/kubectl.sha256")
 

@@ -2,7 +2,7 @@
 
 from functools import cache
 
-from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.subcommand_lookup import load_subcommand_modules
 

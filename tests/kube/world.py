@@ -7,7 +7,7 @@ from datetime import datetime
 
 import yaml
 
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from sloth.testing.kube import FakeKube
 
 TIME = "2026-11-26T10:00:00Z"
@@ -76,8 +76,8 @@ def world(folder, monkeypatch):
         running = state.get(state.resource("", "v1", "pods"), "default", "web-0")
         state.update(state.resource("", "v1", "pods"), "default", "web-0", {**running, "status": pod()["status"]}, "kubelet")
         at = datetime.fromisoformat(TIME)
-        kube_logs.write_log_lines(state, "web-0", "starting", "listening on :8080", "GET /", at=at)
-        kube_logs.write_log_lines(state, "web-0", "connected", container="side", at=at)
+        fake_kube_pod_logs.write_log_lines(state, "web-0", "starting", "listening on :8080", "GET /", at=at)
+        fake_kube_pod_logs.write_log_lines(state, "web-0", "connected", container="side", at=at)
         (folder / "config").write_text(yaml.safe_dump(kubeconfig(server)))
         (folder / "page.html").write_text("<h1>hello</h1>")
         monkeypatch.setenv("KUBECONFIG", str(folder / "config"))

@@ -14,22 +14,22 @@ from typing import Any
 from sloth import registry
 from sloth.contracts.transport import Session
 from sloth.engine.adapters import Adapters
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.engine.shell import parse_batch_output, render_batch
-from sloth.mesh.layout import OWN
-from sloth.model.artifact import Delivery
-from sloth.model.cluster import Cluster
-from sloth.model.event import Event
+from sloth.mesh.interface_name_and_paths import OWN
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Login, Machine, Node, Profile
-from sloth.model.phase import Phase, PhaseRun, UseLogins
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.node_step_types import Result, Step
+from sloth.model.phase_and_request_types import Phase, PhaseRun, UseLogins
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec, PoolSpec
-from sloth.model.step import Result, Step
-from sloth.phases.inspect import Inspect
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.mesh.configure import Mesh
-from sloth.phases.plan import plan_node_changes
+from sloth.phases.plan_node_changes import plan_node_changes
 from tests.fakes.state import MemoryState
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from sloth.backup.names import MARK
+from sloth.backup.remove_systemd_timer import OWN
 from sloth.backup.scripts import render_template, send_to_folder
-from sloth.backup.timer import OWN
 from tests.lab.mesh_lab import Lab, docker, eventually
 from tests.unit.backup.material import keys
 

@@ -11,15 +11,15 @@ from urllib.parse import quote
 import pytest
 
 from sloth import registry
-from sloth.artifacts.oci_archive import write_image
+from sloth.artifacts.write_oci_archive import write_image
 from sloth.config.load import load_recorded_spec
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.model.node import Profile
-from sloth.model.phase import Each
-from sloth.model.step import script_from_steps
-from sloth.node_setup.registries import registries_steps
+from sloth.model.node_step_types import script_from_steps
+from sloth.model.phase_and_request_types import Each
+from sloth.node_setup.registry_mirrors_and_logins import registries_steps
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.hosts.proxy_and_cas import update_proxy_and_cas
-from sloth.phases.inspect import Inspect
 from tests.kube.trust.loopback import authority
 from tests.lab.company import LOGIN, NAMES, PROXY_LOGIN, company_network
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.model.node import Login
 from sloth.model.secret import Secret
-from sloth.phases.connect import KEY_STAGING_DIR, Connect
+from sloth.phases.log_in_and_rotate_host_keys import KEY_STAGING_DIR, Connect
 from tests.lab.mesh_lab import Lab
 
 pytestmark = pytest.mark.lab

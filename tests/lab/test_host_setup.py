@@ -7,22 +7,22 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.login_phases import machine_phases
+from sloth.cluster.initial_up_and_restore_phases import machine_phases
 from sloth.engine.adapters import Adapters
 from sloth.engine.dry_run import wrap_for_dry_run
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import StepError
-from sloth.model.command_needs import Command
-from sloth.model.options import Options
-from sloth.node_setup.host_inventory import UNINSTALL
+from sloth.model.command_preconditions import Command
+from sloth.model.common_command_options import Options
+from sloth.node_setup.track_and_undo_host_changes import UNINSTALL
 from sloth.operations.health.phase_drift import HostSetupDrift
-from sloth.phases import host_setup
-from sloth.phases.host_setup import SetUpMembers, SetUpNewHosts
-from sloth.phases.inspect import Inspect
+from sloth.phases import apply_custom_host_setup
+from sloth.phases.apply_custom_host_setup import SetUpMembers, SetUpNewHosts
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.mesh.configure import Mesh
-from sloth.phases.prepare import Prepare
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import run_context
 from tests.contract.test_host_setup import load_spec
 from tests.e2e.cluster import Bed
 from tests.lab import lived_in
@@ -283,7 +283,7 @@ def test_a_reboot_outlasts_an_interruption_and_a_useless_one_is_not_repeated(fur
         return cluster
         yield
 
-    monkeypatch.setattr(host_setup, "reboot_new_host", reboot)
+    monkeypatch.setattr(apply_custom_host_setup, "reboot_new_host", reboot)
     command = {"name": "boot", "run": "echo ran >>/srv/runs", "unless": "test -e /run/booted", "reboot": True}
     host.refusal({"commands": [command]})
     assert "still fails" in host.refusal({"commands": [command]})

@@ -5,27 +5,27 @@ from shlex import join, quote
 
 import pytest
 
-from sloth.backup import node_files
-from sloth.backup.aside import ASIDE
-from sloth.backup.keys import generate_backup_keys
+from sloth.backup import install_node_programs
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
+from sloth.backup.move_node_data_aside import ASIDE
 from sloth.backup.scripts import PROGRAM, UploadSettings
 from sloth.errors import StepError
-from sloth.k3s_family.clean import build_reset_step, render_stop_script
+from sloth.k3s_family.remove_node_data import build_reset_step, render_stop_script
 from sloth.k3s_family.restore import stop_and_move_data_aside
-from sloth.mesh.layout import SHARED
+from sloth.mesh.interface_name_and_paths import SHARED
 from sloth.mesh.tailscale import node_steps as tailscale
-from sloth.model.phase import Each
+from sloth.model.local_volume_types import Volume
+from sloth.model.node_step_types import Ask, Do, Put, script_from_steps
+from sloth.model.phase_and_request_types import Each
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, script_from_steps
-from sloth.model.volume import Volume
 from sloth.node_setup.file_templates import HOSTING
-from sloth.node_setup.host_inventory import LIST, PUT_BACK, SET_ASIDE, UNINSTALL
 from sloth.node_setup.network_cleanup import sweep_network
 from sloth.node_setup.packages import BEGUN, install_packages
+from sloth.node_setup.track_and_undo_host_changes import LIST, PUT_BACK, SET_ASIDE, UNINSTALL
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.hosts.uninstall import CleanHosts
-from sloth.phases.inspect import Inspect
 from sloth.phases.mesh.configure import Mesh
-from sloth.phases.prepare import Prepare
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 from tests.lab import lived_in, mesh_lab
 from tests.lab.mesh_lab import Bare, Lab, LogIn, eventually
 from tests.unit.k3s_family.clusters import K3S
@@ -240,10 +240,10 @@ def test_snapshots_made_by_hand_outlast_a_join_a_restore_and_down(lab):
 def test_down_ends_a_running_backup_and_removes_its_units(lab):
     cluster = up(lab)
     steps = [
-        *node_files.volume_server_steps(cluster.nodes[0], generate_backup_keys("lab"), cluster.spec.mesh.cidr),
-        *(step for step in node_files.workload_hold_steps(cluster.nodes[0], "false") if step.title != "install jq"),
+        *install_node_programs.volume_server_steps(cluster.nodes[0], generate_backup_keys("lab"), cluster.spec.mesh.cidr),
+        *(step for step in install_node_programs.workload_hold_steps(cluster.nodes[0], "false") if step.title != "install jq"),
         Put(path=PROGRAM, content="sleep 600\n"),
-        *node_files.timer_steps("yearly", UploadSettings(program="", curl=None), volumes=True),
+        *install_node_programs.timer_steps("yearly", UploadSettings(program="", curl=None), volumes=True),
         Do(title="begin a backup", run="systemctl start --no-block sloth-backup.service"),
     ]
     lab.phases(cluster, LogIn(), RunSteps(*steps))
@@ -455,7 +455,7 @@ def test_host_without_notes_keeps_what_is_older(lab, updated):
     """Machines that sloth made get no inventory, like existing hosts in earlier releases."""
     lab.inside("n-1", "systemctl stop wg-quick@wg0 && cp -a /usr/local/bin/kubectl /srv/ && sleep 1")
     with pytest.MonkeyPatch.context() as earlier_release:
-        earlier_release.setattr("sloth.phases.prepare._build_history_steps", lambda *_: [])
+        earlier_release.setattr("sloth.phases.prepare_hosts_for_kubernetes._build_history_steps", lambda *_: [])
         up(lab, existing=False, mesh_interface=SHARED.interface)
     if updated:
         up(lab)

@@ -9,7 +9,7 @@ import pytest
 
 from sloth import registry
 from sloth.errors import MachinesError
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from tests.lab.test_local_provider import docker, eventually, with_lab
 
 pytestmark = pytest.mark.lab

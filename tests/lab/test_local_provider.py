@@ -25,14 +25,14 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from sloth import registry
 from sloth.clouds.user_data import render_user_data
-from sloth.files.paths import cache_dir
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.cloud import Volume
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.cloud_plugin_types import Volume
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.runtime.artifacts import find_known_artifacts
-from sloth.runtime.spec import make_default_spec
+from sloth.runtime.fetch_node_artifacts import find_known_artifacts
+from sloth.runtime.load_spec_and_state import make_default_spec
 
 pytestmark = pytest.mark.lab
 
@@ -251,7 +251,7 @@ def unique(tmp_path: Path) -> Iterator[Delivery]:
 BAKE = """
 import sys
 from sloth import registry
-from sloth.model.artifact import Artifact, Delivery
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
 from sloth.model.spec import ClusterSpec
 path, digest, size = sys.argv[1:4]
 where = "/usr/local/bin/lab-tool"

@@ -8,8 +8,8 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.health.mesh import PROBE
-from sloth.mesh.layout import OWN
-from sloth.mesh.node_steps import stop_mesh
+from sloth.mesh.interface_name_and_paths import OWN
+from sloth.mesh.wireguard_setup_steps import stop_mesh
 from tests.lab.mesh_lab import Lab, docker, eventually
 
 pytestmark = pytest.mark.lab

@@ -8,9 +8,9 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from sloth.mesh.trusted_networks import SCRIPT, UNIT
-from sloth.node_setup.host_inventory import UNINSTALL
-from sloth.phases.inspect import Inspect
+from sloth.mesh.trusted_network_tunnel_bypass import SCRIPT, UNIT
+from sloth.node_setup.track_and_undo_host_changes import UNINSTALL
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.mesh.configure import Mesh
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker, eventually
 

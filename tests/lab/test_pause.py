@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 
-from sloth.model.volume import Base
+from sloth.model.local_volume_types import Base
 from tests.lab.mesh_lab import docker, eventually
 from tests.lab.pausing_node import HOME, open_pausing_node
 from tests.tools import debian_root

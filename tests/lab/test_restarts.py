@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from sloth.mesh import guests
+from sloth.mesh import client_and_link_setup_steps
 from sloth.model.node import Login
 from sloth.node_setup.pod_network import pod_network_steps
 from tests.lab.mesh_lab import Lab, eventually
@@ -23,7 +23,9 @@ def run():
     with closing(Lab()) as lab:
         cluster = lab.up(2)
         steps = pod_network_steps(cluster.nodes[0], cluster)
-        steps += guests.install_steps({f"{guests.FOLDER}/{name}": text for name, text in GUEST_FILES.items()})
+        steps += client_and_link_setup_steps.install_steps(
+            {f"{client_and_link_setup_steps.FOLDER}/{name}": text for name, text in GUEST_FILES.items()}
+        )
         results = lab.transport.open(Login(node="n-1", address="")).run(steps)
         assert results[-1].ok, results[-1].err
         yield lambda command: lab.inside("n-1", command)

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.errors import StepError
+from sloth.model.node_step_types import script_from_steps
 from sloth.model.os_updates import Updates
-from sloth.model.phase import Each
-from sloth.model.step import script_from_steps
+from sloth.model.phase_and_request_types import Each
 from sloth.node_setup.os_updates import (
     REFRESHED,
     UNIT,
@@ -21,7 +21,7 @@ from sloth.node_setup.os_updates import (
     list_updates,
     refresh_package_lists,
 )
-from sloth.phases.health_probe import HealthProbe
+from sloth.phases.collect_health_data import HealthProbe
 from tests.lab.apt_archive import ROOT, Archive
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker, eventually
 

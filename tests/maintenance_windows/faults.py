@@ -3,10 +3,10 @@
 import re
 from contextlib import closing, contextmanager
 
-from sloth.engine.api_requests import ApiRequests
+from sloth.engine.run_kubernetes_api_requests import ApiRequests
 from sloth.engine.shell import has_failed
 from sloth.errors import KubernetesError
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 from sloth.node_setup import state_copy
 from tests.degraded_cluster import toy
 from tests.degraded_cluster import world as degraded

@@ -6,7 +6,7 @@ import pytest
 
 from tests.maintenance_windows.faults import SHAPES, build_world, start_upkeep
 
-COVERS = ("sloth/operations/maintenance/window.py", "sloth/operations/maintenance/phase_recheck.py")
+COVERS = ("sloth/operations/maintenance/schedule_window_jobs.py", "sloth/operations/maintenance/phase_repeat_health_check.py")
 
 
 def age_certificates(world):

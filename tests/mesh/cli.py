@@ -8,22 +8,22 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from sloth.cli.entry import run
-from sloth.cluster import up
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Phase, PhaseRun, UpdateRecord
-from sloth.model.record import Record
-from sloth.model.step import Result, Step
-from sloth.phases import inspect
-from sloth.phases.dependencies import Tools
+from sloth.cluster import up_phases
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Result, Step
+from sloth.model.phase_and_request_types import Phase, PhaseRun, UpdateRecord
+from sloth.model.saved_cluster_state import Record
+from sloth.phases import gather_node_facts
 from sloth.phases.hosts.preflight import Verdict
-from sloth.runtime import artifacts
-from sloth.ssh.session import SshSession
+from sloth.phases.injected_tools import Tools
+from sloth.runtime import fetch_node_artifacts
+from sloth.ssh.step_batch_session import SshSession
 from sloth.state.file_store import StateFile
 
 # Besides the first ones, which lead up to the inspection.
 _KEPT = ("Dns", "RemoveNodes", "Mesh", "SetUpLinksAndClients", "CloseInvitations")
 KILLED = 137
-_list_all_phases = up.list_up_phases
+_list_all_phases = up_phases.list_up_phases
 
 
 @dataclass(frozen=True)
@@ -38,7 +38,7 @@ class NoteMembers:
 
 
 def list_phases(tools: Tools) -> list[Phase]:
-    kept = {*_KEPT, *(type(phase).__name__ for phase in up.machine_phases(tools))}
+    kept = {*_KEPT, *(type(phase).__name__ for phase in up_phases.machine_phases(tools))}
     phases = [phase for phase in _list_all_phases(tools) if type(phase).__name__ in kept]
     return phases if os.environ.get("LAB_WITHOUT_MEMBERS") else [*phases, NoteMembers()]
 
@@ -73,7 +73,7 @@ def die_after_new_change(noted: Path) -> None:
 if __name__ == "__main__":
     if noted := os.environ.get("LAB_KILLS"):
         die_after_new_change(Path(noted))
-    up.list_up_phases = list_phases
-    inspect.check_new_host = lambda *_: Verdict()  # it wants systemd, cgroups and disks
-    artifacts.prepare_deliveries = lambda *_, **__: {}
+    up_phases.list_up_phases = list_phases
+    gather_node_facts.check_new_host = lambda *_: Verdict()  # it wants systemd, cgroups and disks
+    fetch_node_artifacts.prepare_deliveries = lambda *_, **__: {}
     run()

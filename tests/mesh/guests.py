@@ -6,10 +6,10 @@ import io
 import tarfile
 from pathlib import Path
 
+from sloth.mesh.export_cluster_for_linking import build_export
 from sloth.mesh.link_dns import render_server_blocks
-from sloth.mesh.links import list_active_links
-from sloth.mesh.links_export import build_export
-from sloth.model.cluster import Cluster
+from sloth.mesh.linked_cluster_addressing import list_active_links
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.node_setup.file_templates import HOSTING
 from sloth.phases.cluster_links import ReadLinks, SetUpLinksAndClients
 from sloth.phases.mesh.configure import Mesh

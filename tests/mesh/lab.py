@@ -19,20 +19,20 @@ from typing import Any
 
 from sloth.engine.adapters import Adapters
 from sloth.engine.dry_run import wrap_for_dry_run
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.engine.shell import parse_batch_output, render_batch
-from sloth.mesh.layout import OWN, layout_of
-from sloth.mesh.node_steps import SCRIPT
-from sloth.model.cluster import Cluster
+from sloth.mesh.interface_name_and_paths import OWN, layout_of
+from sloth.mesh.wireguard_setup_steps import SCRIPT
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Phase
+from sloth.model.node_step_types import Result, Step
+from sloth.model.phase_and_request_types import Phase
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec, PoolSpec
-from sloth.model.step import Result, Step
 from sloth.model.timeout_factor import stretched
-from sloth.phases.inspect import Inspect
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.mesh.configure import Mesh
 from tests import tools
 from tests.fakes.state import MemoryState

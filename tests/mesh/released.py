@@ -10,11 +10,11 @@ from types import ModuleType, SimpleNamespace
 
 import pytest
 
-from sloth.mesh.layout import OWN, SHARED
-from sloth.mesh.node_steps import SCRIPT, UNIT
-from sloth.model.cluster import Cluster
+from sloth.mesh.interface_name_and_paths import OWN, SHARED
+from sloth.mesh.wireguard_setup_steps import SCRIPT, UNIT
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Step
+from sloth.model.node_step_types import Step
 from tests.mesh.lab import Lab
 from tests.runner.suites import ROOT
 
@@ -52,7 +52,7 @@ def pod_network_steps(node: Node, cluster: Cluster, commit: str) -> list[Step]:
 def set_up(lab: Lab, commit: str) -> None:
     """Give the lab's nodes that version's script, unit and files, and its record their keys."""
     layout, old = LAYOUTS[commit], sys.modules.setdefault(f"wireguard_{commit}", ModuleType(f"wireguard_{commit}"))
-    exec(_file(commit, "sloth/mesh/wireguard.py"), vars(old))
+    exec(_file(commit, "sloth/mesh/render_wireguard_config.py"), vars(old))
     record, keys = replace(lab.record, mesh_interface=layout.interface), {}
     for name, host in lab.members.items():
         make = f"umask 077; mkdir -p {layout.peers}; wg genkey | tee {layout.private_key} | wg pubkey | tee {layout.public_key}"

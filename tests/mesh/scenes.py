@@ -11,11 +11,11 @@ import pytest
 from sloth.errors import SlothError
 from sloth.health.mesh import check_mesh as mesh_rules
 from sloth.health.mesh import list_pair_rows
-from sloth.mesh.node_steps import UNCHANGED
+from sloth.mesh.wireguard_setup_steps import UNCHANGED
 from sloth.node_setup.pod_network import pod_network_steps
-from sloth.operations.autoscaler.phase_join import UpdatePeers
-from sloth.operations.certificates.phase_rotate import RotateMeshKey
-from sloth.phases.health_probe import build_health_view
+from sloth.operations.autoscaler.phase_update_peers_and_labels import UpdatePeers
+from sloth.operations.certificates.phase_rotate_tokens_mesh_ssh import RotateMeshKey
+from sloth.phases.collect_health_data import build_health_view
 from sloth.phases.hosts.addresses import check_host_addresses
 from tests.lab.mesh_lab import Bare
 from tests.mesh import released

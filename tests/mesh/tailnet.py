@@ -9,12 +9,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from sloth.artifacts.provisioning import ensure_artifacts
-from sloth.files.paths import cache_dir
+from sloth.artifacts.download_or_build_all import ensure_artifacts
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.mesh.tailscale import release
 from sloth.mesh.tailscale.node_steps import build_required_policy
-from sloth.model.artifact import Delivery
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import TailscaleSpec
 from tests.e2e.long.addons.programs import HEADSCALE

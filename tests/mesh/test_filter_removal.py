@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from sloth.engine.shell import parse_batch_output, render_batch
-from sloth.model.step import Ask
-from sloth.node_setup.migrations.early_filter import EARLY_FILTER
+from sloth.model.node_step_types import Ask
+from sloth.node_setup.migrations.remove_old_ebpf_filter import EARLY_FILTER
 from sloth.node_setup.network_cleanup import sweep_network
 from sloth.node_setup.pod_network import pod_network_steps
 from sloth.operations.scan.nodes import evaluate_node_results

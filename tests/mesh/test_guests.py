@@ -8,9 +8,9 @@ from functools import partial
 
 import pytest
 
-from sloth.mesh.clients import client_address, render_client_file
-from sloth.mesh.guests import SCRIPT
-from sloth.mesh.links import transit_range
+from sloth.mesh.client_and_link_setup_steps import SCRIPT
+from sloth.mesh.linked_cluster_addressing import transit_range
+from sloth.mesh.wireguard_client_config import client_address, render_client_file
 from sloth.model.spec import ClientSpec, LinkSpec
 from tests.mesh.firewalls import start_firewalld, unpack_firewalls
 from tests.mesh.guests import API, KUBELET, Town, call, coredns, look_up

@@ -15,7 +15,7 @@ import dns.rrset
 import pytest
 
 from sloth.model.spec import NetworkSpec, ResolverSpec
-from sloth.node_setup.pod_dns import pod_dns_steps
+from sloth.node_setup.install_pod_dns_relay import pod_dns_steps
 from tests import tools
 from tests.e2e.cluster import eventually
 from tests.providers.namespace import loopback_only

@@ -6,8 +6,8 @@ from shlex import join
 
 import pytest
 
-from sloth.mesh.layout import OWN
-from sloth.mesh.node_steps import WATCHER, stop_mesh
+from sloth.mesh.interface_name_and_paths import OWN
+from sloth.mesh.wireguard_setup_steps import WATCHER, stop_mesh
 from tests.mesh.lab import Lab, install, until
 from tests.mesh.scenes import public, talk
 

@@ -10,9 +10,9 @@ from sloth.errors import ManyErrors, SlothError, flat
 from sloth.health.mesh import check_mesh, list_pair_rows
 from sloth.mesh.tailscale.node_steps import HOST_PATHS, SCRIPT, build_required_policy
 from sloth.model.secret import Reference, Secret
-from sloth.operations.autoscaler.phase_join import UpdatePeers
-from sloth.operations.mesh.phases import CheckPairs, QueryPeers
-from sloth.phases.health_probe import build_health_view
+from sloth.operations.autoscaler.phase_update_peers_and_labels import UpdatePeers
+from sloth.operations.mesh.query_and_test_peer_phases import CheckPairs, QueryPeers
+from sloth.phases.collect_health_data import build_health_view
 from sloth.phases.hosts.uninstall import CleanHosts
 from tests.lab.mesh_lab import Bare
 from tests.mesh.lab import install, until

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from sloth.mesh.trusted_networks import HOST_PATHS, SETTINGS, UNIT
-from sloth.node_setup.host_inventory import UNINSTALL
+from sloth.mesh.trusted_network_tunnel_bypass import HOST_PATHS, SETTINGS, UNIT
 from sloth.node_setup.pod_network import pod_network_steps
-from sloth.security.exposure import check_trusted_networks
+from sloth.node_setup.track_and_undo_host_changes import UNINSTALL
+from sloth.security.check_network_exposure import check_trusted_networks
 from sloth.security.node_probe import build_probe_script, parse_probe_output
 from tests.mesh.lab import Lab, install, until
 from tests.mesh.traffic import Traffic

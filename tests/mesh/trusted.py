@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import permutations
 
-from sloth.mesh.trusted_networks import SCRIPT
+from sloth.mesh.trusted_network_tunnel_bypass import SCRIPT
 from tests.mesh.lab import Host, Lab, until
 
 TRUSTED = ("192.168.77.0/24",)

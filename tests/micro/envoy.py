@@ -18,11 +18,11 @@ import msgspec
 from sloth.micro.gateway.config_publisher import open_publisher
 from sloth.micro.gateway.envoy.common import GatewayLayout
 from sloth.micro.gateway.envoy_installer import VERSION, install_envoy
-from sloth.micro.gateway.pod import envoy_arguments
-from sloth.micro.gateway.route_claims import Claimant, decide_claims
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks, sign_token
+from sloth.micro.gateway.pod_arguments_and_mounts import envoy_arguments
+from sloth.micro.gateway.resolve_route_conflicts import Claimant, decide_claims
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.tokens import create_key, public_jwks, sign_token
-from sloth.micro.routes import Route, Rules
+from sloth.micro.route_types_and_checks import Route, Rules
 from tests import tools
 from tests.ports import free_port
 

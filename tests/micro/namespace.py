@@ -6,8 +6,8 @@ from contextlib import asynccontextmanager
 
 from sloth.kube.wire import Request
 from sloth.micro import Service, get
-from sloth.micro.client.transport import Response
-from sloth.micro.registries.permissions import ROLE_RULES
+from sloth.micro.client.transport_protocol import Response
+from sloth.micro.registries.kubernetes_rbac_rules import ROLE_RULES
 from tests.micro.waiting import until
 
 

@@ -17,16 +17,16 @@ import pytest
 
 from sloth import registry
 from sloth.backup.catalogue import choose_backup
+from sloth.backup.remove_systemd_timer import OWN
 from sloth.backup.scripts import RUN, Origin, program
 from sloth.backup.state_entries import with_keys
-from sloth.backup.timer import OWN
 from sloth.kube import Client
 from sloth.kube.wire import Request
-from sloth.operations.backup.namespace import action, saved_namespace
-from sloth.operations.backup.snapshot import reader
-from sloth.operations.backup.snapshot.objects import Snapshot
-from sloth.runtime import api_transport
-from sloth.ssh import interactive_script
+from sloth.operations.backup.namespace import read_from_backup, restore_action
+from sloth.operations.backup.snapshot import run_reader_script
+from sloth.operations.backup.snapshot.read_kubernetes_objects import Snapshot
+from sloth.runtime import kube_transport_for_phases
+from sloth.ssh import request_response_script
 from tests.cli.conftest import envelope, sloth  # noqa: F401
 from tests.cli.volumes.conftest import HOSTNAME, run_shell
 from tests.kube.addons.toy import Session
@@ -164,7 +164,7 @@ def shop(kube, world, sloth, monkeypatch, tmp_path):  # noqa: F811
             def open(self, _kubeconfig, _endpoints, dry_run=False, **_):
                 return Session(kube.connection, dry_run)
 
-        class Connector(interactive_script.Connector):
+        class Connector(request_response_script.Connector):
             def connect(self, login):
                 server = Server(tmp_path, path=str(kube.folder))
                 stack.callback(server.close)
@@ -175,10 +175,10 @@ def shop(kube, world, sloth, monkeypatch, tmp_path):  # noqa: F811
             (r"(sh -c '# Prints the state of each path|du -sxk) .*", run_shell),
         ]
         monkeypatch.setattr(restore_flow, "HANDLERS", [*handlers, *restore_flow.HANDLERS])
-        monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: Transport())
-        monkeypatch.setattr(interactive_script, "Connector", Connector)
-        monkeypatch.setattr(interactive_script, "with_accepted_user", lambda login, _wire: replace(login, sudo=False))
-        monkeypatch.setattr(reader, "RUN", str(made.reading))
+        monkeypatch.setattr(kube_transport_for_phases, "KubeTransport", lambda *_, **__: Transport())
+        monkeypatch.setattr(request_response_script, "Connector", Connector)
+        monkeypatch.setattr(request_response_script, "with_accepted_user", lambda login, _wire: replace(login, sudo=False))
+        monkeypatch.setattr(run_reader_script, "RUN", str(made.reading))
         world.spec.write_text(f"{world.spec.read_text()}  backup: {{schedule: never, to: 'file://{made.place}'}}\n")
         assert sloth("up").exit_code == 0
         world.state.save(with_keys(world.state.load(), keys()))
@@ -209,15 +209,15 @@ def back_up(shop, monkeypatch):
     def make():
         name = shop.back_up()
         snapshot = Snapshot(shop.list_keys(), start=lambda: None, get=lambda path: shop.client.send(Request("GET", path)).body)
-        found = saved_namespace._read_namespace(snapshot, None, shop.name, {}, is_named=True)
+        found = read_from_backup._read_namespace(snapshot, None, shop.name, {}, is_named=True)
 
         def find(context, place, _namespace, backup, **_):
             shop.asked_for = backup
-            return saved_namespace.SavedNamespace(
+            return read_from_backup.SavedNamespace(
                 **{**vars(found), "manifest": choose_backup(place, "shop", context.record, name)}
             )
 
-        monkeypatch.setattr(action, "find_namespace", find)
+        monkeypatch.setattr(restore_action, "find_namespace", find)
         return name
 
     return make

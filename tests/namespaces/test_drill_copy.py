@@ -6,9 +6,9 @@ from sloth.errors import CredentialsError, MachinesError
 from sloth.kube import ApiError
 from sloth.operations.backup.drill import confine_pods
 from sloth.operations.backup.drill.confine_pods import ConfinePods
+from sloth.operations.backup.drill.container_escape_policy import POLICY, explain_escape_risk
 from sloth.operations.backup.drill.drill_spec import LEASE_NAMESPACE
-from sloth.operations.backup.drill.escape_policy import POLICY, explain_escape_risk
-from sloth.operations.backup.drill.kubeconfig import create_token
+from sloth.operations.backup.drill.write_kubeconfig import create_token
 from tests.kube.workloads.conftest import eventually
 from tests.namespaces.objects import CLAIM, POD, owned_by
 

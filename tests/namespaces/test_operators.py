@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from sloth.operations.backup.namespace import custom_resource_status, write_objects
-from sloth.operations.backup.namespace.manifests import RESTORE_VERSION
+from sloth.operations.backup.namespace import restore_custom_resource_status, write_objects
+from sloth.operations.backup.namespace.build_restore_manifests import RESTORE_VERSION
 from tests.namespaces.objects import JOB, POD, WORKLOAD, bind_claim, define_databases, owned_by
 
 
@@ -42,9 +42,9 @@ def test_an_object_never_exists_without_its_status_and_its_definition_ends_as_it
     assert f"  {databases}\n" in sloth("backup", "restore", "--namespace", shop.name, "--dry-run").output
     if step:
         with monkeypatch.context() as patch:
-            patch.setattr(write_objects if step == "create_with_status" else custom_resource_status, step, die)
+            patch.setattr(write_objects if step == "create_with_status" else restore_custom_resource_status, step, die)
             if step == "create_with_status":  # kill -9 runs no `finally`
-                patch.setattr(custom_resource_status, "remove_temporary_versions", die)
+                patch.setattr(restore_custom_resource_status, "remove_temporary_versions", die)
             assert sloth("backup", "restore", "--namespace", shop.name, "--yes").exit_code == 9
         assert read_definition(shop, databases) != before
 

@@ -20,10 +20,10 @@ import yaml
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from sloth import registry
-from sloth.backup.cluster_keys import PUBLISHED_AUTHORITIES, read_snapshot_key_entries
+from sloth.backup.read_ca_and_key_digests import PUBLISHED_AUTHORITIES, read_snapshot_key_entries
 from sloth.k3s_family.distribution import K3sFamily
-from sloth.operations.backup.snapshot import binaries, reader
-from sloth.operations.backup.snapshot.objects import Snapshot
+from sloth.operations.backup.snapshot import fetch_etcd_and_apiserver, run_reader_script
+from sloth.operations.backup.snapshot.read_kubernetes_objects import Snapshot
 from tests.kube.workloads.conftest import eventually
 from tests.mirrored import newest
 from tests.namespaces.conftest import PASSWORD, encode
@@ -46,9 +46,9 @@ def list_readers(folder):
 def take_programs_from_mirror(shop, monkeypatch):
     def find(name):
         member = f"usr/local/bin/{name}" if name in ("etcd", "kube-apiserver") else ""
-        return binaries.Program(name, newest(name, shop.kube.mirror), member)
+        return fetch_etcd_and_apiserver.Program(name, newest(name, shop.kube.mirror), member)
 
-    monkeypatch.setattr(reader, "fetch_programs", lambda _context, _manifest, names, _architecture: map(find, names))
+    monkeypatch.setattr(run_reader_script, "fetch_programs", lambda _context, _manifest, names, _architecture: map(find, names))
 
 
 def test_the_newest_backup_with_contents_brings_the_namespace_back_and_nothing_else_changes(shop, run):
@@ -160,7 +160,7 @@ def test_without_a_cluster_this_machine_prints_a_secret_with_the_backups_own_key
     assert shop.client.create(secret)["data"] == {"password": encode(PASSWORD)}
     assert list(tmp_path.rglob("reading.*")) == []
 
-    monkeypatch.setattr(reader, "get_local_platform", lambda: ("darwin", "arm64"))
+    monkeypatch.setattr(run_reader_script, "get_local_platform", lambda: ("darwin", "arm64"))
     assert "backup/not-readable" in sloth("backup", "show", "--objects", "--output", "json").stdout
 
 
@@ -199,8 +199,8 @@ def test_a_server_of_k3s_is_sent_an_api_server_and_the_keys_from_the_snapshot(sh
 
 KILLED = """
 import os, sys
-from sloth.operations.backup.snapshot.reader import write_script
-from sloth.ssh.interactive_script import start_here
+from sloth.operations.backup.snapshot.run_reader_script import write_script
+from sloth.ssh.request_response_script import start_here
 
 root, archive, digest = sys.argv[1:]
 with start_here(write_script(root, (":", ":"), (":", ":"))) as dialogue:

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.kube import Client
-from sloth.operations.backup.namespace import action, write_objects
-from sloth.operations.backup.namespace.manifests import UNFINISHED
+from sloth.operations.backup.namespace import restore_action, write_objects
+from sloth.operations.backup.namespace.build_restore_manifests import UNFINISHED
 from tests.kube.losses.objects import writer
 from tests.namespaces.conftest import PASSWORD, encode
 from tests.namespaces.objects import CLAIM, JOB, LABELS, POD, WORKLOAD, bind_claim, define_databases, owned_by
@@ -180,7 +180,7 @@ def test_a_service_gives_up_what_is_taken_and_a_missing_kind_stops_nothing_else(
     shop.delete_namespace()
     shop.client.delete("crd", f"databases.{group}")
     shop.client.create({"apiVersion": "v1", "kind": "Service", "metadata": {"name": shop.name}, "spec": spec}, "default")
-    shop.client.wait_deleted([action.Target(shop.client.resource("crd"), "", f"databases.{group}")])
+    shop.client.wait_deleted([restore_action.Target(shop.client.resource("crd"), "", f"databases.{group}")])
 
     done = restore(error="backup/incomplete")
 
@@ -261,7 +261,7 @@ def test_refusals_change_nothing(shop, back_up, restore, run, world, monkeypatch
     back_up()
     shop.client.delete("namespaces", shop.name)
     before = own_keys(shop)
-    monkeypatch.setattr(action, "TERMINATION_TIMEOUT", 0.1)
+    monkeypatch.setattr(restore_action, "TERMINATION_TIMEOUT", 0.1)
     restore(error="backup/namespace-terminating")
     run("backup restore --namespace kube-system --yes", "backup/system-namespace")
     run("backup restore --namespace '' --yes", "usage/command-line")

@@ -16,7 +16,11 @@ FILES = sorted(
     for path in (ROOT / folder).rglob("*.py")
     if "__pycache__" not in path.parts
 )
-FLOWS = [ROOT / "sloth/cluster/up.py", ROOT / "sloth/cluster/down.py", *sorted((ROOT / "sloth/operations").glob("*/*flow.py"))]
+FLOWS = [
+    ROOT / "sloth/cluster/up_phases.py",
+    ROOT / "sloth/cluster/down_phases.py",
+    *sorted((ROOT / "sloth/operations").glob("*/*flow.py")),
+]
 
 
 @pytest.fixture(scope="module")
@@ -49,9 +53,9 @@ def test_no_provider_is_named_in_core_code(nodes):
     allowed.add(ROOT / "sloth" / "model" / "volume.py")  # `local` is a field of a PersistentVolume
     allowed.add(ROOT / "sloth" / "micro" / "gateway" / "export.py")  # and of a rate limit
     allowed.add(ROOT / "sloth" / "security" / "firewall.py")  # and a type of address in nftables
-    allowed.add(ROOT / "sloth/applications/ingress.py")  # and a top-level domain
+    allowed.add(ROOT / "sloth/applications/render_site_ingress.py")  # and a top-level domain
     allowed.add(ROOT / "sloth/operations/backup/drill/drill_spec.py")  # a drill is on this machine by definition
-    allowed.add(ROOT / "sloth/backup/upload_policy.py")  # `aws` is a part of every bucket's ARN, at any store
+    allowed.add(ROOT / "sloth/backup/append_only_bucket_policy.py")  # `aws` is a part of every bucket's ARN, at any store
     allowed.update((ROOT / "sloth/operations/importing/formats").glob("*.py"))  # each of these tools has only one provider
     names = {path.name for path in (ROOT / "providers").iterdir() if (path / "__init__.py").is_file()} - {"ssh"}
     found = [

@@ -7,7 +7,7 @@ import tarfile
 import zipfile
 
 from sloth.build_commit import find_commit
-from sloth.files.tar import extract
+from sloth.files.extract_tar_safely import extract
 from tests.runner.suites import ROOT
 from tests.unit.test_commit import commit_all
 

@@ -12,10 +12,10 @@ from textwrap import dedent
 import pytest
 
 from sloth import errors
-from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.subcommand_lookup import find
-from sloth.config.check import build_published_schema
+from sloth.config.validate_spec import build_published_schema
 from tests.contract.test_error_codes import ENTRY, FAMILIES
 from tests.runner.suites import SUITES
 

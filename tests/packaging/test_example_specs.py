@@ -15,7 +15,7 @@ import yaml
 from sloth import registry
 from sloth.config.load import load
 from sloth.errors import ConfigError
-from sloth.manifests.external_addon import ExternalAddons
+from sloth.manifests.addon_source_cache import ExternalAddons
 from tests.packaging.test_docs import FENCE, PAGES, named
 
 COVERS = ("docs/guide", "docs/reference", "README.md")

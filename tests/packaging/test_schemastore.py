@@ -8,7 +8,7 @@ import yaml
 from jsonschema import Draft7Validator, Draft202012Validator
 
 from integrations.schemastore import export
-from sloth.config.check import build_published_schema
+from sloth.config.validate_spec import build_published_schema
 from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import ConfigError
 

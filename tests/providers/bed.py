@@ -11,10 +11,10 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from unittest.mock import patch
 
-from sloth.files.paths import cache_dir
-from sloth.model.options import Options
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.common_command_options import Options
 from sloth.pulumi.install import install_pulumi_cli
-from sloth.runtime.spec import state_of
+from sloth.runtime.load_spec_and_state import state_of
 from tests.clouds.runs.bed import Done, Forks
 from tests.providers.adapter import Adapter
 from tests.providers.install import install

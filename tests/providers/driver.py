@@ -7,7 +7,7 @@ from importlib import import_module
 from itertools import takewhile
 
 from sloth import registry
-from sloth.cluster import managed_up
+from sloth.cluster import managed_cluster_up_workflow
 from tests.clouds.runs import driver
 from tests.managed.services.driver import SDKS
 from tests.managed.services.fence import fenced
@@ -23,12 +23,14 @@ class Server(driver.Server):
 def cut_flows() -> None:
     driver.PHASES += ("Dns",)
     driver.cut()
-    all_phases = managed_up.list_managed_up_phases
+    all_phases = managed_cluster_up_workflow.list_managed_up_phases
 
     def list_cloud_phases(*args, **options):
-        return list(takewhile(lambda phase: not isinstance(phase, managed_up.ReachApi), all_phases(*args, **options)))
+        return list(
+            takewhile(lambda phase: not isinstance(phase, managed_cluster_up_workflow.ReachApi), all_phases(*args, **options))
+        )
 
-    managed_up.list_managed_up_phases = list_cloud_phases
+    managed_cluster_up_workflow.list_managed_up_phases = list_cloud_phases
 
 
 def preload(cloud: str) -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from sloth import registry
 from sloth.api import ClusterSpec, CredentialsError
-from sloth.model.user import PROCESS
+from sloth.model.user_interaction import PROCESS
 from sloth.pulumi.error_translation import translate_failure
 from tests.providers.aws_logins import CODE, KEY, MFA, OWN_KEY, SSO, WEB, prepare, serve
 from tests.providers.logins import log_in

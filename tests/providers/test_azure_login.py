@@ -10,7 +10,7 @@ import pytest
 
 from sloth import registry
 from sloth.api import ClusterSpec, Found, revealed
-from sloth.pulumi.cloud_reader import PulumiReader
+from sloth.pulumi.read_resources_outside_stacks import PulumiReader
 from tests.managed.services.fence import fenced
 from tests.providers.azure.api import Azure
 from tests.providers.azure.catalogue import PUBLIC

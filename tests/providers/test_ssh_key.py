@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.model.options import Options
-from sloth.runtime.spec import state_of
+from sloth.model.common_command_options import Options
+from sloth.runtime.load_spec_and_state import state_of
 from tests.clouds.specs import with_new_ssh_key
 from tests.providers import test_aws, test_azure, test_gcp
 from tests.providers.bed import open_bed

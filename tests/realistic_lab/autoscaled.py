@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE
 from tests.clouds.fakes.hcloud import SERVER
 from tests.e2e.cluster import eventually
 from tests.realistic_lab.hetzner import HetznerLab

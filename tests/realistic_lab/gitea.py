@@ -5,7 +5,7 @@ from __future__ import annotations
 import tarfile
 from pathlib import Path
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from tests import tools
 
 VERSION = "1.25.5"
@@ -44,7 +44,7 @@ exec "$@"
 _CONFIG = {
     "User": "1000:1000",
     "Env": [
-        oci_archive.PATH,
+        write_oci_archive.PATH,
         "USER=git",
         "HOME=/var/lib/gitea/git",
         "GITEA_WORK_DIR=/var/lib/gitea",
@@ -70,21 +70,21 @@ def write_image(folder: Path, build: str) -> Path:
         file.write_text(texts[name])
     program, own, archive = (folder / f"gitea-{name}.tar" for name in ("program", "own", "image"))
     if not program.exists():
-        oci_archive.write_layer(program, {"/app/gitea/gitea": tools.conda("gitea", VERSION) / "gitea"})
-    oci_archive.write_layer(own, files)
+        write_oci_archive.write_layer(program, {"/app/gitea/gitea": tools.conda("gitea", VERSION) / "gitea"})
+    write_oci_archive.write_layer(own, files)
     with tarfile.open(own, "a") as tar:
         for name in FOLDERS:
             entry = tarfile.TarInfo(name.lstrip("/"))
             entry.type, entry.mode, entry.uid, entry.gid = tarfile.DIRTYPE, 0o755, 1000, 1000
             tar.addfile(entry)
     base = tools.debian_layer("dash", "bash", "coreutils", "findutils", "grep", "git")
-    layers = [oci_archive.file_blob(oci_archive.LAYER, path) for path in (base, program, own)]
+    layers = [write_oci_archive.file_blob(write_oci_archive.LAYER, path) for path in (base, program, own)]
     rootfs = {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]}
     config = {"architecture": "amd64", "os": "linux", "config": _CONFIG, "rootfs": rootfs}
-    oci_archive.write_archive(
+    write_oci_archive.write_archive(
         archive,
         f"sloth.test/gitea:{build}",
-        config=oci_archive.bytes_blob(oci_archive.CONFIG, oci_archive.encode_canonical_json(config)),
+        config=write_oci_archive.bytes_blob(write_oci_archive.CONFIG, write_oci_archive.encode_canonical_json(config)),
         layers=layers,
     )
     return archive

@@ -22,11 +22,11 @@ from urllib.parse import urlsplit
 
 from sloth.addon_manager.definition import load_addon
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.local_program import MIRROR
-from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.install_local_programs import MIRROR
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.oci_archive import write_image
-from sloth.files.paths import cache_dir
+from sloth.artifacts.write_oci_archive import write_image
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.pulumi import cli_binary
 from sloth.pulumi.install import install_pulumi_cli
 from tests import tools

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-from sloth.runtime.maintenance.code_bundle import select_pins
+from sloth.runtime.maintenance.pack_sloth_code import select_pins
 from tests import tools
 from tests.e2e.test_existing_hosts import DRIVER
 from tests.installed import ROOT, UV, build_wheel, describe_uv, download_libraries

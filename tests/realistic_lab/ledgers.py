@@ -9,7 +9,7 @@ from pathlib import Path
 
 import yaml
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from tests import tools
 from tests.e2e.cluster import eventually
 from tests.e2e.pages import DOCS
@@ -48,7 +48,7 @@ def write_image(folder: Path) -> Path:
     for name, text in texts.items():
         files[name].write_text(text)
     reference = f"docker.io/library/{MARIADB_ENTRY['values']['image']}"
-    oci_archive.write_image(
+    write_oci_archive.write_image(
         folder / "ledgers.tar", reference, files, entrypoint=["/start"], base=[tools.debian_layer(*_PACKAGES)]
     )
     return folder / "ledgers.tar"

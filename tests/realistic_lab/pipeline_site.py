@@ -2,7 +2,7 @@
 
 from contextlib import contextmanager
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from tests import tools
 from tests.realistic_lab.registry import NAME as REGISTRY
 from tests.realistic_lab.site import site_lab
@@ -31,9 +31,9 @@ def write_image(folder, tag):
     """Write an image that responds with its tag. The version `sick` responds with 500, and `files` declares a VOLUME."""
     script, own, archive = (folder / f"shop-{name}" for name in ("server.pl", "own.tar", "image.tar"))
     script.write_text(SERVER.replace("TAG", tag).replace("STATUS", "500" if tag == "sick" else "200"))
-    oci_archive.write_layer(own, {"/server.pl": script, "/srv/files/shipped": script})
+    write_oci_archive.write_layer(own, {"/server.pl": script, "/srv/files/shipped": script})
     layers = [
-        oci_archive.file_blob(oci_archive.LAYER, path)
+        write_oci_archive.file_blob(write_oci_archive.LAYER, path)
         for path in (tools.debian_layer("dash", "coreutils", "findutils", "perl-base", "tar"), own)
     ]
     rootfs = {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]}
@@ -41,16 +41,16 @@ def write_image(folder, tag):
         "architecture": "amd64",
         "os": "linux",
         "config": {
-            "Env": [oci_archive.PATH],
+            "Env": [write_oci_archive.PATH],
             "Cmd": ["perl", "/server.pl"],
             "Volumes": {"/srv/files": {}} if tag == "files" else {},
         },
         "rootfs": rootfs,
     }
-    oci_archive.write_archive(
+    write_oci_archive.write_archive(
         archive,
         f"sloth.test/shop:{tag}",
-        config=oci_archive.bytes_blob(oci_archive.CONFIG, oci_archive.encode_canonical_json(config)),
+        config=write_oci_archive.bytes_blob(write_oci_archive.CONFIG, write_oci_archive.encode_canonical_json(config)),
         layers=layers,
     )
     return archive

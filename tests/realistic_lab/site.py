@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from tests.e2e.postgres_image import write_official_archive
 from tests.home.mirror import fill_mirror
 from tests.home.neighbour import Neighbour

@@ -22,8 +22,8 @@ from pathlib import Path
 
 import yaml
 
-from sloth.files.paths import cache_dir
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.long.addons.servers import self_signed
 from tests.e2e.postgres_image import write_official_archive

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from sloth.model.maintenance import MAINTENANCE_INTERVAL, MAINTENANCE_STATE_FILE
+from sloth.model.maintenance_settings import MAINTENANCE_INTERVAL, MAINTENANCE_STATE_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.probe_image import build_probe_image
 from tests.realistic_lab.lab import Lab, realistic_lab

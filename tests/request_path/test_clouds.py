@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.clouds.node_identity import find_cloud
+from sloth.clouds.track_machine_cloud_identity import find_cloud
+from sloth.model.node_step_types import Put
 from sloth.model.spec import OpenPort
-from sloth.model.step import Put
-from sloth.phases.hosts.nat import nat_steps
+from sloth.phases.hosts.update_nat_rule import nat_steps
 from tests.request_path.hosts import Host
 from tests.request_path.worker import PASSING, PROXIES, PUBLIC, VISITOR, wait_for
 

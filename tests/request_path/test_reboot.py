@@ -6,8 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth.model.node import Login
-from sloth.phases.hosts.nat import nat_steps
-from sloth.phases.inspect import Inspect
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.hosts.update_nat_rule import nat_steps
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker
 
 SEED = "/var/lib/cloud/seed/nocloud"

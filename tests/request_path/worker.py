@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 
 from sloth import registry
 from sloth.cli.main import app
-from sloth.model.step import Put
+from sloth.model.node_step_types import Put
 from sloth.node_setup.kube_proxy import kube_proxy_settings
 from sloth.node_setup.pod_network import cni_config, pod_network_steps
 from sloth.phases.machines.create import build_machine_request

@@ -24,7 +24,7 @@ from tests.runner.homes import new_home
 from tests.runner.prerequisites import succeeds
 
 ROOT = Path(__file__).resolve().parents[2]
-STOP = "from sloth.operations.doctor.checks import stop_engine; from sloth.files.paths import data_dir; stop_engine(data_dir())"
+STOP = "from sloth.operations.doctor.checks import stop_engine; from sloth.files.data_and_cache_directories import data_dir; stop_engine(data_dir())"
 
 
 def first_block(readme: str) -> list[str]:
@@ -62,7 +62,7 @@ def healthy(sloth: Path, folder: Path, env: Mapping[str, str], *words: str) -> N
 def installed_compiled(python: Path, folder: Path, env: Mapping[str, str]) -> None:
     """No module is compiled while sloth starts: where byte code is not written at run time, each start would do it again."""
     told = subprocess.run(
-        [str(python), "-v", "-c", "import sloth.cli.main, sloth.runtime.spec, sloth.ssh.session"],
+        [str(python), "-v", "-c", "import sloth.cli.main, sloth.runtime.load_spec_and_state, sloth.ssh.step_batch_session"],
         cwd=folder,
         env={**env, "PYTHONDONTWRITEBYTECODE": "1"},
         capture_output=True,

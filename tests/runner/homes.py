@@ -50,7 +50,7 @@ def memory() -> str | None:
 
 
 def _cache(base: Mapping[str, str]) -> Path:
-    """As `sloth.files.paths.cache_dir` has it."""
+    """As `sloth.files.data_and_cache_directories.cache_dir` has it."""
     own = base.get("SLOTH_CACHE_DIR")
     return Path(own) if own else Path(base.get("XDG_CACHE_HOME") or Path(base["HOME"]) / ".cache") / "sloth"
 

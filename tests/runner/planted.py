@@ -29,20 +29,20 @@ class Fault:
 
 
 FAULTS = {
-    "old-state": Fault("sloth/runtime/state_sync/node_guard.py", "_judge"),
+    "old-state": Fault("sloth/runtime/state_sync/compare_and_update_replicas.py", "_judge"),
     "unasked-prune": Fault(
-        "sloth/operations/maintenance/window.py", "_list_jobs", "object.__setattr__(maintenance, 'prune', True)"
+        "sloth/operations/maintenance/schedule_window_jobs.py", "_list_jobs", "object.__setattr__(maintenance, 'prune', True)"
     ),
     "hand-over": Fault("sloth/phases/volumes/migration/migrate.py", "migrate_volumes", "return cluster"),
     "volumes": Fault("sloth/phases/volumes/guard.py", "accept_loss", "return cluster"),
     "consent": Fault("sloth/cluster/data_loss_consent.py", "_require_data_loss_flag"),
-    "quorum": Fault("sloth/phases/kubernetes/quorum.py", "_enforce_verdict"),
-    "protect": Fault("sloth/runtime/spec_conflicts.py", "enforce_protection"),
-    "secrets-key": Fault("sloth/phases/unknown_encryption_keys.py", "refuse_unknown_keys"),
+    "quorum": Fault("sloth/phases/kubernetes/etcd_quorum_guard.py", "_enforce_verdict"),
+    "protect": Fault("sloth/runtime/refuse_wrong_spec.py", "enforce_protection"),
+    "secrets-key": Fault("sloth/phases/check_state_has_encryption_keys.py", "refuse_unknown_keys"),
     "unfinished": Fault("sloth/phases/unfinished_operations.py", "find_blocker"),
     "last-copy": Fault("sloth/backup/pruning.py", "_choose_best_volume_backups", "return []"),
-    "rollback-keys": Fault("sloth/operations/state/rollback_keys.py", "with_later_keys", "return record"),
-    "second-cluster": Fault("sloth/operations/backup/lost_cluster.py", "check_second_cluster", "return []"),
+    "rollback-keys": Fault("sloth/operations/state/keep_new_keys_on_rollback.py", "with_later_keys", "return record"),
+    "second-cluster": Fault("sloth/operations/backup/prepare_lost_cluster_restore.py", "check_second_cluster", "return []"),
 }
 
 

@@ -16,7 +16,7 @@ import yaml
 
 from sloth.kube import Client
 from sloth.kube.wire import Request
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 from tests.kube.real import OFFLINE_FLAGS, RealKube
 from tests.mirrored import newest
 from tests.scale.objects import SYSTEM, Object, list_objects_of, make_pod, make_workload

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from sloth.engine.shell import MAX_OUTPUT_BYTES
-from sloth.model.step import Ask, Do, Put, Result, Step, Wait
+from sloth.model.node_step_types import Ask, Do, Put, Result, Step, Wait
 
 _WORD = re.compile(r"""(?:'[^']*'|"'"|[^\s'"]+)++""")  # as shlex.quote writes it
 _CALL = re.compile(rf"^_s_(ask|do|wait|put) \d+ \d+((?: {_WORD.pattern})+)$", re.MULTILINE)

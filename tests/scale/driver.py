@@ -11,11 +11,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth import registry
-from sloth.addon_manager import selection
+from sloth.addon_manager import select_and_order_addons
 from sloth.cli import entry
 from sloth.contracts.provider import Provider
 from sloth.model.secret import Secret
-from sloth.runtime import context
+from sloth.runtime import run_context
 from sloth.testing import FakeMachines
 
 OPEN_FILES = 48  # so that a small lab meets the soft limit as a large cluster meets the usual 1,024
@@ -55,8 +55,8 @@ def main() -> None:
     lab = json.loads(Path("lab.json").read_text())
     provider = LabProvider(lab)
     registry.provider = lambda _name: provider
-    context.generate_ssh_key = lambda _comment: (Secret(lab["private"]), lab["public"])
-    selection.catalogue = list  # no addon is on by default: nothing would start its pods
+    run_context.generate_ssh_key = lambda _comment: (Secret(lab["private"]), lab["public"])
+    select_and_order_addons.catalogue = list  # no addon is on by default: nothing would start its pods
     resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     entry.run()
 

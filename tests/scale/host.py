@@ -16,12 +16,12 @@ from pathlib import Path
 
 from sloth import registry
 from sloth.health import mesh
-from sloth.mesh.layout import OWN
-from sloth.mesh.node_steps import UNCHANGED
-from sloth.model.step import Ask, Do, Put, Result, Step
+from sloth.mesh.interface_name_and_paths import OWN
+from sloth.mesh.wireguard_setup_steps import UNCHANGED
+from sloth.model.node_step_types import Ask, Do, Put, Result, Step
 from sloth.phases.completion_marker import FOLDER as STAMPS
 from sloth.testing import FakeHost
-from sloth.testing.host import Unexpected, command
+from sloth.testing.fake_host import Unexpected, command
 from tests.mirrored import newest
 from tests.scale.api import Api
 from tests.unit.commands import toy_state

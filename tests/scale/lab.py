@@ -20,7 +20,7 @@ from urllib.parse import urlsplit
 
 import asyncssh
 
-from sloth.model.step import Feed, Result
+from sloth.model.node_step_types import Feed, Result
 from sloth.ssh.keys import generate_key_pair
 from tests.fleet.simulator import OPTIONS
 from tests.kube.real import MINORS

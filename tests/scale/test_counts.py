@@ -6,7 +6,7 @@ import pytest
 
 from sloth.health.mesh import PING_SAMPLE_SIZE
 from sloth.kube import Client
-from sloth.node_setup.kubectl.watch import build_watch_condition
+from sloth.node_setup.kubectl.watch_until_condition import build_watch_condition
 from tests.scale.lab import COMMANDS, start_lab
 from tests.unit.commands.toy_state import folder_of
 

@@ -12,14 +12,14 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth import registry
-from sloth.addon_manager import selection
+from sloth.addon_manager import select_and_order_addons
 from sloth.cli.main import app
 from sloth.fleet import ClusterManager
-from sloth.health.applications.rollouts import select_live_pods
+from sloth.health.applications.failing_rollout_checks import select_live_pods
 from sloth.kube.workloads.object_health import count_pods, read_state
-from sloth.model.options import Options
-from sloth.operations.health import probe
-from sloth.web.overview.concern import TONES
+from sloth.model.common_command_options import Options
+from sloth.operations.health import probe_for_polling_servers
+from sloth.web.overview.problem_and_risk_types import TONES
 from tests.scale.applications import IMAGE, NODE, start_node, write_applications
 from tests.scale.driver import LabProvider
 from tests.web.overview import await_overview
@@ -170,7 +170,7 @@ def lab():
         wait_for(lambda: is_at_rest(client))
         provider = LabProvider(json.loads((lab.folder / "lab.json").read_text()))
         patch.setattr(registry, "provider", lambda _name: provider)
-        patch.setattr(selection, "catalogue", list)
+        patch.setattr(select_and_order_addons, "catalogue", list)
         patch.setattr("sloth.fleet.cluster_sources.connect_to_record", lambda *_, **__: lab.api.server.connection)
         with serve_logs(client, lab.folder / "certs", NODE):
             yield lab
@@ -205,8 +205,10 @@ def test_all_screens_give_one_verdict_and_one_version(lab, sloth, monkeypatch):
     with serve(ClusterManager(Options(state_dir=lab.folder / "data"))) as site:
         check_web(site.http, expected)
 
-    view = probe.read_health_view(Options(state_dir=lab.folder / "data"))  # one probe for all questions, to save time
-    monkeypatch.setattr(probe, "read_health_view", lambda *_, **__: view)
+    view = probe_for_polling_servers.read_health_view(
+        Options(state_dir=lab.folder / "data")
+    )  # one probe for all questions, to save time
+    monkeypatch.setattr(probe_for_polling_servers, "read_health_view", lambda *_, **__: view)
     for name, verdict in expected.items():
         answer = sloth("ask", "--no-model", f"check namespace {name}")["data"]
         assert [(row["severity"], row["words"], row["version"]) for row in answer["applications"]] == [verdict], answer

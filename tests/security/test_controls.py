@@ -3,12 +3,17 @@
 import pytest
 
 from sloth import registry
-from sloth.security.cis import evaluate_nodes
-from sloth.security.default_findings import is_default_finding
+from sloth.security.evaluate_cis_controls import evaluate_nodes
+from sloth.security.findings_of_new_clusters import is_default_finding
 from sloth.security.node_probe import parse_probe_output
 from tests.security import recorded, spoil
 
-COVERS = ("sloth/security/cis_controls.py", "sloth/security/cis.py", "sloth/security/default_findings.py", "sloth/model/cis.py")
+COVERS = (
+    "sloth/security/cis_controls.py",
+    "sloth/security/evaluate_cis_controls.py",
+    "sloth/security/findings_of_new_clusters.py",
+    "sloth/model/cis_scan_distribution_layout.py",
+)
 
 
 def judge(name, hardening=""):

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from sloth.model.spec import AccessSpec, OpenPort
-from sloth.security.exposure import (
+from sloth.security.check_network_exposure import (
     check_bypassed_firewalls,
     check_bypassed_ranges,
     check_cloud_firewall,

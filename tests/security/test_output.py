@@ -12,21 +12,21 @@ from markdown_it import MarkdownIt
 from sloth.errors import UsageError
 from sloth.model.spec import ScanException
 from sloth.operations.scan.actions import choose_exit_code
-from sloth.operations.scan.inputs import read_exceptions
+from sloth.operations.scan.read_exceptions_and_trivy import read_exceptions
 from sloth.operations.scan.sarif import build_sarif
 from sloth.operations.scan.text_report import format_markdown, format_text
 from sloth.security.accepted_findings import apply_exceptions
-from sloth.security.finding import NotChecked, ScanFinding, ScanReport
+from sloth.security.finding_types import NotChecked, ScanFinding, ScanReport
 from tests.release_files import FOLDER
 
 COVERS = (
     "sloth/operations/scan/sarif.py",
     "sloth/operations/scan/text_report.py",
-    "sloth/cli/scan.py",
-    "sloth/cli/scan_output.py",
+    "sloth/cli/security_scan_command.py",
+    "sloth/cli/run_and_print_security_scan.py",
     "sloth/security/accepted_findings.py",
-    "sloth/security/finding.py",
-    "sloth/operations/scan/inputs.py",
+    "sloth/security/finding_types.py",
+    "sloth/operations/scan/read_exceptions_and_trivy.py",
 )
 
 SCHEMA = FOLDER / "oasis-tcs/sarif-spec/e0583813964ec43cea53b6b531b402866095ed1f/sarif-2.1/schema/sarif-schema-2.1.0.json"

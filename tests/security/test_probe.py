@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
-from sloth.model.cis import CisLayout
-from sloth.security.cis import evaluate_control
+from sloth.model.cis_scan_distribution_layout import CisLayout
 from sloth.security.cis_controls import CONTROLS
+from sloth.security.evaluate_cis_controls import evaluate_control
 from sloth.security.node_probe import build_probe_script, parse_probe_output
 from tests import tools
 

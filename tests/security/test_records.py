@@ -8,13 +8,17 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.config.load import load as load_files
 from sloth.errors import ConfigError
-from sloth.model.cis import CisLayout
-from sloth.model.step import Result
+from sloth.model.cis_scan_distribution_layout import CisLayout
+from sloth.model.node_step_types import Result
 from sloth.operations.scan import nodes
 from tests.unit.commands.toy import Toy
 from tests.unit.commands.world import ToySession, World
 
-COVERS = ("sloth/operations/scan/actions.py", "sloth/operations/scan/inputs.py", "sloth/operations/scan/nodes.py")
+COVERS = (
+    "sloth/operations/scan/actions.py",
+    "sloth/operations/scan/read_exceptions_and_trivy.py",
+    "sloth/operations/scan/nodes.py",
+)
 
 ANSWER = files("sloth.demo").joinpath("node_answer.txt").read_text()
 

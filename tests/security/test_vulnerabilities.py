@@ -8,20 +8,20 @@ import pytest
 
 from sloth import registry
 from sloth.errors import UsageError
-from sloth.operations.scan.inputs import read_trivy_file
-from sloth.operations.scan.osv import check_osv
-from sloth.security.components import identify_image, identify_runc, list_components, to_module_version
+from sloth.operations.scan.look_up_go_vulnerabilities import check_osv
+from sloth.operations.scan.read_exceptions_and_trivy import read_trivy_file
 from sloth.security.end_of_life import check_end_of_life
-from sloth.security.finding import NotChecked
+from sloth.security.finding_types import NotChecked
+from sloth.security.list_software_versions import identify_image, identify_runc, list_components, to_module_version
 from sloth.security.vulnerabilities import check_image, normalize_image
 from tests.security.osv_service import advisory, serve
 
 COVERS = (
     "sloth/security/vulnerabilities.py",
-    "sloth/security/components.py",
+    "sloth/security/list_software_versions.py",
     "sloth/security/end_of_life.py",
-    "sloth/operations/scan/osv.py",
-    "sloth/operations/scan/inputs.py",
+    "sloth/operations/scan/look_up_go_vulnerabilities.py",
+    "sloth/operations/scan/read_exceptions_and_trivy.py",
 )
 
 TODAY = date(2026, 12, 26)

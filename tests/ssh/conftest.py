@@ -7,14 +7,14 @@ import pytest
 
 from sloth import registry
 from sloth.config.load import load_recorded_spec
-from sloth.model.artifact import Delivery
 from sloth.model.node import Lease, Node
-from sloth.model.record import Record
-from sloth.model.step import Ask
-from sloth.runtime.logins import build_node_login
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.node_step_types import Ask
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.build_ssh_logins import build_node_login
 from sloth.ssh import identities, sudo
 from sloth.ssh.connect import ConnectTimeouts
-from sloth.ssh.session import SshTransport
+from sloth.ssh.step_batch_session import SshTransport
 from tests.ssh.lab import Host, Operator
 
 ONE_TRY = ConnectTimeouts(total=0, auth=0, slow=1)

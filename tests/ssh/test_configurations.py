@@ -10,13 +10,13 @@ import pytest
 
 from sloth.config.load import load_recorded_spec
 from sloth.errors import ConfigError, SlothError
-from sloth.model.command_needs import LOOKUP
-from sloth.model.options import Options
-from sloth.model.user import User
-from sloth.phases.connect import Connect
-from sloth.phases.leases import Leases
+from sloth.model.command_preconditions import LOOKUP
+from sloth.model.common_command_options import Options
+from sloth.model.user_interaction import User
+from sloth.phases.assign_node_names_and_addresses import Leases
+from sloth.phases.log_in_and_rotate_host_keys import Connect
 from sloth.phases.machines.create import Machines
-from sloth.runtime.context import run_context
+from sloth.runtime.run_context import run_context
 from sloth.ssh.connect import Connector
 from tests.ssh.conftest import ONE_TRY, make_document, make_login, run_as_root
 from tests.ssh.lab import make_key, read_public

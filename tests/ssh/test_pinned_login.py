@@ -2,10 +2,10 @@
 
 import pytest
 
-from sloth.contracts.ssh_config import forget_configs
+from sloth.contracts.read_user_ssh_config import forget_configs
 from sloth.errors import ConnectError
-from sloth.runtime.logins import with_user_ssh_keys
-from sloth.runtime.state_sync.control_plane_pins import build_pinned_login
+from sloth.runtime.build_ssh_logins import with_user_ssh_keys
+from sloth.runtime.state_sync.pin_control_plane_in_lock import build_pinned_login
 from sloth.ssh.keys import generate_key_pair
 from tests.ssh.conftest import run_as_root
 from tests.ssh.lab import read_public

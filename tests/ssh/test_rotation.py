@@ -8,14 +8,14 @@ import pytest
 
 from sloth.errors import SlothError
 from sloth.model.node import Login
-from sloth.model.phase import UseLogins
-from sloth.model.record import Record
+from sloth.model.node_step_types import Do
+from sloth.model.phase_and_request_types import UseLogins
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Do
-from sloth.operations.certificates.phase_rotate import RotateSshKey
-from sloth.runtime.logins import generate_ssh_key
+from sloth.operations.certificates.phase_rotate_tokens_mesh_ssh import RotateSshKey
+from sloth.runtime.build_ssh_logins import generate_ssh_key
 from sloth.ssh.connect import ConnectTimeouts
-from sloth.ssh.session import SshTransport
+from sloth.ssh.step_batch_session import SshTransport
 from tests.ssh.lab import Host, read_public
 from tests.unit.phases.driving import Driver, cluster, node
 

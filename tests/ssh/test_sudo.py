@@ -14,10 +14,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import SlothError
-from sloth.model.step import Upload
+from sloth.model.node_step_types import Upload
 from sloth.ssh.download import download_file
-from sloth.ssh.interactive import Streams
-from sloth.ssh.session import SshTransport, interactive
+from sloth.ssh.interactive_shell import Streams
+from sloth.ssh.step_batch_session import SshTransport, interactive
 from tests.ssh.conftest import ONE_TRY, make_login, run_as_root
 from tests.ssh.lab import PASSWORD, SECOND_PASSWORD
 from tests.ssh.test_configurations import RACK, Typist
@@ -144,10 +144,10 @@ def test_a_typo_reaches_one_host(host, count_failures):
 
 SHELL = """
 import sys
-from sloth.model.options import Options
-from sloth.runtime.terminal_user import TerminalUser
-from sloth.ssh.interactive import Streams
-from sloth.ssh.session import interactive
+from sloth.model.common_command_options import Options
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
+from sloth.ssh.interactive_shell import Streams
+from sloth.ssh.step_batch_session import interactive
 from tests.ssh.conftest import make_login
 login = make_login(fields={"user": "admin"}, user=TerminalUser(Options()))
 sys.exit(interactive(login, "", Streams(sys.stdin, sys.stdout, sys.stderr)))

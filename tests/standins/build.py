@@ -25,8 +25,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from sloth import registry
-from sloth.artifacts.build_from_source.go_build import _PLAIN
-from sloth.files.paths import cache_dir
+from sloth.artifacts.build_from_source.run_one_go_build import _PLAIN
+from sloth.files.data_and_cache_directories import cache_dir
 
 HERE = Path(__file__).resolve().parent
 SOURCE = HERE.parents[1] / "distributions" / "kubeadm" / "source"

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
+from sloth.model.node_step_types import Put
 from sloth.model.spec import ClusterSpec, KubernetesSpec
-from sloth.model.step import Put
 from tests.standins.conftest import Bare
 from tests.unit.k3s_family.clusters import CONTAINER, cluster
 

@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.certificates.ca_rotation import Rotation
+from sloth.certificates.ca_rotation_stages import Rotation
 from sloth.k3s_family.ca_rotation import compute_root_fingerprint
+from sloth.model.node_step_types import Put, Result
 from sloth.model.secret import Secret
-from sloth.model.step import Put, Result
 from sloth.operations.certificates.generate_keys import create_ca, create_cross_signed_ca
 from tests.standins.lab import eventually
 from tests.unit.distributions.kubeadm.run import run

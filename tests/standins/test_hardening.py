@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.model.step import Put
+from sloth.model.node_step_types import Put
 from tests.standins.lab import eventually
 from tests.unit.k3s_family.clusters import cluster
 

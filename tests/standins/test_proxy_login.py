@@ -15,7 +15,7 @@ import dns.rrset
 import pytest
 
 from sloth.config.load import load_recorded_spec
-from sloth.k3s_family.proxy import FORWARDER_ADDRESS, FORWARDER_CONFIG
+from sloth.k3s_family.containerd_http_proxy import FORWARDER_ADDRESS, FORWARDER_CONFIG
 from tests.e2e.cluster import eventually
 from tests.kube.trust.loopback import authority, server_context
 from tests.tools import debian_command, debian_root

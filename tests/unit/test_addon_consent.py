@@ -7,10 +7,10 @@ import pytest
 from sloth.addon_manager.data_loss_consent import Consent
 from sloth.addon_manager.data_loss_guard import describe_regenerated_values
 from sloth.addon_manager.rendering_diff import find_random_fields
-from sloth.cluster import managed_up
+from sloth.cluster import managed_cluster_up_workflow
 from sloth.errors import KubernetesError
 from sloth.model.addon_plan import AddonLoss
-from sloth.model.user import digest_losses
+from sloth.model.user_interaction import digest_losses
 from tests.unit.phases.orders import cluster
 
 COVERS = (
@@ -18,7 +18,7 @@ COVERS = (
     "sloth/addon_manager/data_loss_guard.py",
     "sloth/addon_manager/rendering_diff.py",
     "sloth/model/addon_plan.py",
-    "sloth/cluster/managed_up.py",
+    "sloth/cluster/managed_cluster_up_workflow.py",
 )
 
 
@@ -53,11 +53,13 @@ def test_approved_plan_allows_only_its_own_losses(needs, lose_data):
 
 
 def test_consent_for_nodes_of_a_managed_cluster_is_none_for_addons(monkeypatch):
-    monkeypatch.setattr(managed_up, "list_managed_up_phases", Mock())
+    monkeypatch.setattr(managed_cluster_up_workflow, "list_managed_up_phases", Mock())
     context = Mock(cluster=lambda: cluster("cp-1"), run=lambda _, start: Consent.of(start).require("shop", lose("yes")))
     context.options.command = ("up", "--yes")
     with pytest.raises(KubernetesError):
-        managed_up.run_managed_up(context, (), managed_up.Consent(yes=True, allows_data_loss=True))
+        managed_cluster_up_workflow.run_managed_up(
+            context, (), managed_cluster_up_workflow.Consent(yes=True, allows_data_loss=True)
+        )
 
 
 def test_loss_is_asked_about_and_named_once():

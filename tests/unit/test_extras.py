@@ -7,14 +7,14 @@ from functools import cache
 
 import pytest
 
-from sloth.operations.micro.dependencies.declarations import parse_requirement_name
-from sloth.operations.micro.dependencies.pins import read_pins
+from sloth.operations.micro.dependencies.pinned_framework_libraries import read_pins
+from sloth.operations.micro.dependencies.read_and_check_declarations import parse_requirement_name
 from sloth.operations.micro.images.library_layers import _LIBRARY
-from sloth.runtime.maintenance import code_bundle
+from sloth.runtime.maintenance import pack_sloth_code
 from tests.packaging.import_graph import ROOT, Import, find_imports, find_missing, name_module, read_modules, resolve
 from tools.release import libraries
 
-COVERS = ("pyproject.toml", "requirements", "tools/release/libraries.py", "sloth/runtime/maintenance/code_bundle.py")
+COVERS = ("pyproject.toml", "requirements", "tools/release/libraries.py", "sloth/runtime/maintenance/pack_sloth_code.py")
 
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 CLOUDS = ("aws", "azure", "digitalocean", "gcp", "hcloud", "linode", "openstack", "vultr")
@@ -114,12 +114,15 @@ def test_the_image_of_a_service():
 
 
 def test_the_code_on_nodes():
-    assert list_failures(name_modules(code_bundle.list_source_files()), {pin.name for pin in code_bundle.select_pins([])}) == []
+    assert (
+        list_failures(name_modules(pack_sloth_code.list_source_files()), {pin.name for pin in pack_sloth_code.select_pins([])})
+        == []
+    )
 
 
 @pytest.mark.parametrize("extra", ["", "state", *(name for name in CLOUDS if name != "vultr")])  # Vultr's SDK has no wheel
 def test_nodes_get_all_libraries_of_an_extra_for_every_python(extra):
-    pinned = {pin.name for pin in code_bundle.select_pins(extra.split())}
+    pinned = {pin.name for pin in pack_sloth_code.select_pins(extra.split())}
     for python in ("3.11", "3.12", "3.13", "3.14", "3.15"):
         platform = {"sys_platform": "linux", "python_version": python, "python_full_version": f"{python}.2"}
         assert resolve([*PROJECT["dependencies"], *EXTRAS.get(extra, ())], **platform) - pinned == set(), python

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from sloth.config.check import build_published_schema
+from sloth.config.validate_spec import build_published_schema
 from sloth.errors import KubernetesError
 from sloth.manifests.git_repository import clone
 from sloth.model.spec import AddonSpec

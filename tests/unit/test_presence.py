@@ -9,7 +9,7 @@ from sloth.artifacts.lock_file import lock_digest, read_lock
 from sloth.errors import StateError
 from sloth.files.path_exists import exists, is_dir, is_file
 from sloth.kube.audit.files import list_rotated_files
-from sloth.pulumi import locks, success_marker, unproven_resources
+from sloth.pulumi import remove_stale_locks, save_unproven_ownership, success_marker
 
 COVERS = ("sloth/files/path_exists.py",)
 
@@ -17,8 +17,8 @@ READERS = {
     "exists": exists,
     "is_file": is_file,
     "is_dir": is_dir,
-    "unproven resources": lambda path: unproven_resources.load_unproven_keys(path, "id"),
-    "the engine's locks": lambda path: locks.unlock_all_stacks(locks.DirectoryStorage(path), "project"),
+    "unproven resources": lambda path: save_unproven_ownership.load_unproven_keys(path, "id"),
+    "the engine's locks": lambda path: remove_stale_locks.unlock_all_stacks(remove_stale_locks.DirectoryStorage(path), "project"),
     "stacks": success_marker.list_local_stacks,
     "pins": read_lock,
     "digest of pins": lock_digest,

@@ -3,9 +3,9 @@ import tarfile
 
 import pytest
 
-from sloth.files.tar import extract
+from sloth.files.extract_tar_safely import extract
 
-COVERS = ("sloth/files/tar.py",)
+COVERS = ("sloth/files/extract_tar_safely.py",)
 
 
 @pytest.fixture(autouse=True, params=["this Python", "Python 3.11.2"])

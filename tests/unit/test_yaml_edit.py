@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from sloth.files.yaml_edit import YamlEditor
 
-COVERS = ("sloth/files/yaml_edit.py", "sloth/files/yaml_nodes.py", "sloth/files/yaml_mistakes.py")
+COVERS = ("sloth/files/yaml_edit.py", "sloth/files/compose_limited_yaml.py", "sloth/files/explain_yaml_paste_mistakes.py")
 
 texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=8) | st.sampled_from(
     ["098", "1e3", "y", "a b", "- #", "a\nb\n", "😀", "\x7f\x85\u2028\ufeff"]

@@ -7,9 +7,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.files.yaml_writer import format_editable_yaml, format_yaml_line, yaml_text
+from sloth.files.go_safe_yaml_writer import format_editable_yaml, format_yaml_line, yaml_text
 
-COVERS = ("sloth/files/yaml_writer.py", "sloth/files/go_yaml.py")
+COVERS = ("sloth/files/go_safe_yaml_writer.py", "sloth/files/parse_yaml_like_go.py")
 
 ROOT = Path(__file__).resolve().parents[2]
 LIKE_NUMBERS = [

@@ -5,22 +5,22 @@ from dataclasses import replace
 import pytest
 
 from sloth.cli.kube.formats.json_yaml import format_documents
-from sloth.files.yaml_writer import yaml_text
-from sloth.k3s_family.config import render_config_yaml
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.k3s_family.render_config_files import render_config_yaml
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, KubernetesSpec, NetworkSpec
-from sloth.node_setup.node_settings import kubelet_file
-from sloth.node_setup.registries import render_registries_yaml
-from sloth.phases.kubernetes.kubeconfig import build_named_kubeconfig
+from sloth.node_setup.labels_taints_kubelet_config import kubelet_file
+from sloth.node_setup.registry_mirrors_and_logins import render_registries_yaml
+from sloth.phases.kubernetes.save_admin_kubeconfig import build_named_kubeconfig
 from tests.unit.distributions.kubeadm import clusters
 from tests.unit.k3s_family.clusters import K3S
 from tests.unit.k3s_family.clusters import cluster as k3s_cluster
 
 COVERS = (
-    "sloth/files/yaml_writer.py",
-    "sloth/k3s_family/config.py",
-    "sloth/node_setup/node_settings.py",
-    "sloth/node_setup/registries.py",
+    "sloth/files/go_safe_yaml_writer.py",
+    "sloth/k3s_family/render_config_files.py",
+    "sloth/node_setup/labels_taints_kubelet_config.py",
+    "sloth/node_setup/registry_mirrors_and_logins.py",
 )
 
 WORDS = ["098765432109", "1e3", "y", "off", "0o17", "2026-01-31", "12:30", "~", "1.10"]

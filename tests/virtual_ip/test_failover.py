@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.facts import Facts
-from sloth.model.step import Put
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put
 from sloth.model.virtual_ip import VirtualIpFacts, VirtualIpSpec
-from sloth.node_setup.admin_access import Admin
+from sloth.node_setup.admin_kubectl_commands import Admin
 from sloth.node_setup.virtual_ip import CONFIG, READY_SECONDS, UNIT, build_virtual_ip_query, install_keepalived_steps
 from sloth.phases.kubernetes.virtual_ip import plan_routers
 from tests.mesh.lab import Lab, install, until

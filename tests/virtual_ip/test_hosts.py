@@ -6,13 +6,13 @@ import pytest
 
 from sloth.engine.adapters import Adapters
 from sloth.engine.dry_run import wrap_for_dry_run
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import ConfigError
 from sloth.model.virtual_ip import VirtualIpSpec
-from sloth.node_setup.host_inventory import UNINSTALL
+from sloth.node_setup.track_and_undo_host_changes import UNINSTALL
 from sloth.node_setup.virtual_ip import CONFIG, LABEL, SCRIPT, UNIT
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.hosts.uninstall import CleanHosts
-from sloth.phases.inspect import Inspect
 from sloth.phases.kubernetes.virtual_ip import VirtualIp, plan_routers
 from sloth.phases.mesh.configure import Mesh
 from sloth.phases.virtual_ip_check import CheckVirtualIp, read_virtual_ip_facts

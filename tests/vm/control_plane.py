@@ -14,7 +14,7 @@ from importlib import import_module
 from sloth import registry
 from sloth.cli.main import run
 from sloth.config.load import load_recorded_spec
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.plan import MachineRequest
 from sloth.ssh.keys import generate_key_pair
 from tests.e2e.cluster import docker

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.model.disk_sizes import SYSTEM_DISK
-from sloth.phases.machines.file_systems import list_grow_steps
+from sloth.phases.machines.grow_file_systems import list_grow_steps
 from tests.vm.small import boot
 
 

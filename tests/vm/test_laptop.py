@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from sloth.config.load import load
-from sloth.runtime.artifacts import mirror_dir, prepare_delivery, with_default_addons
+from sloth.runtime.fetch_node_artifacts import mirror_dir, prepare_delivery, with_default_addons
 from sloth.runtime.kubernetes_version import choose_cluster_version
 from tests.doctor_on_apt import fix_docker
 from tests.e2e.cluster import docker, eventually

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.kube.workloads.object_health import read_state
 from sloth.kube.workloads.quantity import parse_quantity
 from tests.e2e.cluster import eventually

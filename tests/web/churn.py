@@ -5,7 +5,7 @@ import random
 import uuid
 
 from sloth.kube.builtin_kinds import BY_NAME
-from sloth.testing.kube_state import Change
+from sloth.testing.fake_kube_object_store import Change
 
 PODS = BY_NAME["pods"]
 

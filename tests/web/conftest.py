@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.demo.server import DemoKube
+from sloth.demo.fake_api_server import DemoKube
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
 from tests.web.overview import hurry, record_site, toy_cluster  # noqa: F401

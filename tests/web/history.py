@@ -3,10 +3,10 @@
 import re
 from datetime import UTC, datetime, timedelta
 
-from sloth.analytics.usage_samples import Samples
-from sloth.kube.workloads.owners import Key
+from sloth.analytics.resample_usage_for_graphs import Samples
+from sloth.kube.workloads.find_pod_workload import Key
 from sloth.web.graphs.model import Graphs
-from sloth.web.graphs.traffic import add_traffic_charts
+from sloth.web.graphs.site_request_charts import add_traffic_charts
 from tests.assistant.node import Node
 from tests.web.overview import put
 
@@ -58,7 +58,7 @@ def create_shop(client, monkeypatch):
         at = datetime.now(UTC) - timedelta(minutes=minutes)
         place = {} if kind in ("Namespace", "Node", "PersistentVolume") else {"namespace": "shop"}
         with monkeypatch.context() as patch:
-            patch.setattr("sloth.testing.kube_state._now", lambda: f"{at:%Y-%m-%dT%H:%M:%SZ}")
+            patch.setattr("sloth.testing.fake_kube_object_store._now", lambda: f"{at:%Y-%m-%dT%H:%M:%SZ}")
             put(client, {"apiVersion": api, "kind": kind, "metadata": {"name": name, **place, **(meta or {})}, **fields})
 
     def own(kind, name):

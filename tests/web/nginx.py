@@ -5,7 +5,7 @@ import socket
 import subprocess
 from contextlib import contextmanager
 
-from sloth.web.login.certificate import ensure_self_signed
+from sloth.web.login.server_tls_certificate import ensure_self_signed
 from tests.e2e.pages import DOCS
 from tests.tools import debian_command, debian_root
 from tests.web.process import launch

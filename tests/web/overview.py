@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app
 from sloth.fleet import ClusterManager
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.web.overview import cache, data_sources, timeline
 from tests.unit.commands.world import World
 from tests.web.site import serve

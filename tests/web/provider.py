@@ -11,7 +11,7 @@ import yaml
 
 from sloth.config.load import load_recorded_spec
 from sloth.config.starter_specs import render_starter_spec
-from sloth.web.login.certificate import ensure_self_signed
+from sloth.web.login.server_tls_certificate import ensure_self_signed
 from tests.ports import free_port
 from tests.tools import require
 from tools.web import install_modules

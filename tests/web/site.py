@@ -11,11 +11,11 @@ from dataclasses import dataclass
 import httpx2
 
 from sloth.fleet import ClusterManager
-from sloth.model.options import Options
-from sloth.web.addresses import open_listening_socket
-from sloth.web.login.logins import Logins, Team
-from sloth.web.login.store import get_ui_directory
-from sloth.web.server import Server
+from sloth.model.common_command_options import Options
+from sloth.web.listen_address_and_hostnames import open_listening_socket
+from sloth.web.login.identify_caller import Logins, Team
+from sloth.web.login.user_session_database import get_ui_directory
+from sloth.web.shared_server_state import Server
 from sloth.web.startup import Runner
 
 

@@ -18,7 +18,7 @@ from sloth import registry
 from sloth.addon_manager.definition import TEMPLATES, read_template
 from sloth.cli.entry import run
 from sloth.kube import Connection, threads
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.secret import Secret
 from tests.kube.addons.toy import AddonWorld, only_hello
 from tests.unit.commands import toy
@@ -98,9 +98,9 @@ def wait_for(condition):
 def serve_toys(patch, folder, kind="plain", *, kube=None, up=True):
     """Yield Toys. The server's working directory is not the spec's."""
     # Not at the top: every run would import the server.
-    from sloth.cluster.up_action import bring_up
+    from sloth.cluster.create_or_update_cluster import bring_up
     from sloth.fleet import ClusterManager
-    from sloth.fleet.plans import commands
+    from sloth.fleet.plans import run_sloth_subprocess
     from tests.web.site import serve
 
     api = {}
@@ -111,7 +111,7 @@ def serve_toys(patch, folder, kind="plain", *, kube=None, up=True):
     patch.chdir(folder / "elsewhere")
     patch.setenv("TOYS", json.dumps({"folder": str(folder), "kind": kind, **api}))
     patch.setenv("PYTHONPATH", str(ROOT))
-    patch.setattr(commands, "PROGRAM", (sys.executable, "-m", __name__))
+    patch.setattr(run_sloth_subprocess, "PROGRAM", (sys.executable, "-m", __name__))
     if up:
         bring_up(world.options, yes=True)
         world.hosts.clear()  # from now on other processes write their disks
@@ -140,9 +140,9 @@ def _run_command():
 
     install(pytest.MonkeyPatch(), folder, **settings, tick=wait_while_held)
     if sys.argv[1] == "approve":  # starts commands itself
-        from sloth.fleet.plans import commands
+        from sloth.fleet.plans import run_sloth_subprocess
 
-        commands.PROGRAM = (sys.executable, "-m", "tests.web.toys")
+        run_sloth_subprocess.PROGRAM = (sys.executable, "-m", "tests.web.toys")
     run()
 
 

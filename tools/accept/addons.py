@@ -13,10 +13,10 @@ from typing import Any
 import yaml
 
 from sloth import registry
-from sloth.addon_manager.bundled_components import list_conflicting_components
 from sloth.addon_manager.definition import CNI, load_addon
+from sloth.addon_manager.distribution_components import list_conflicting_components
+from sloth.model.kubernetes_version_rules import format_minor_version
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import format_minor_version
 from tools.accept.commands import Failed
 
 _ANY_KEY = Path(__file__).resolve().with_name("any-key.txt")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import yaml
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from tools.accept.addons import list_spare_addresses
 from tools.accept.commands import Failed, Sloth, retry
 from tools.accept.probes import AddonCheck

@@ -14,7 +14,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Any
 
-from sloth.files.paths import cache_dir, data_dir
+from sloth.files.data_and_cache_directories import cache_dir, data_dir
 from sloth.operations.support.redact import redact_text
 
 _EVIDENCE_LINES = 20

@@ -14,13 +14,13 @@ from pathlib import Path
 
 from sloth import __version__, registry
 from sloth.config.load import load
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import SlothError
-from sloth.files.paths import data_dir
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.data_and_cache_directories import data_dir
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.model.redaction import register_secrets_for_masking
-from sloth.operations.autoscaler.applied_state import ensure_pulumi_installed
-from sloth.runtime.required_secrets import require_cloud_addon_secrets
+from sloth.operations.autoscaler.prepare_state_and_pulumi import ensure_pulumi_installed
+from sloth.runtime.resolve_spec_secrets import require_cloud_addon_secrets
 from tools.accept.addons import add_addons, find_upgrade, refuse_bundled
 from tools.accept.checks import Checks
 from tools.accept.commands import Failed, Sloth, Stopped, say

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import yaml
 
-from sloth.clouds.public_address import public_address
+from sloth.clouds.detect_own_public_ip import public_address
 from tools.accept.commands import Failed, Sloth, retry
 
 SITE = yaml.safe_load(Path(__file__).with_name("site.yaml").read_text("utf-8"))

@@ -10,14 +10,14 @@ from typing import Any
 from sloth import registry
 from sloth.addon_manager.definition import load_addon
 from sloth.cli.init import draft_spec
+from sloth.config.add_cloud_addons_to_new_spec import list_addon_credentials, list_cloud_addons
 from sloth.config.load import read_spec_file
-from sloth.config.starter_addons import list_addon_credentials, list_cloud_addons
 from sloth.config.yaml_reader import parse_spec_file
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import SlothError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.spec import ClusterSpec
-from sloth.runtime.price_list import fetch_monthly_price, price_list
+from sloth.runtime.fetch_cloud_prices import fetch_monthly_price, price_list
 from tools.accept.commands import Failed
 from tools.accept.probes import fill
 from tools.accept.site import SITE

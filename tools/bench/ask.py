@@ -12,8 +12,8 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from sloth.testing.fake_kube_request_handlers import Reply
 from sloth.testing.kube import TOKEN
-from sloth.testing.kube_request_handlers import Reply
 from tests.assistant.recorded import Recorded, load
 from tools.bench.measure import median, once
 

@@ -15,7 +15,7 @@ from typing import Any
 import pulumi
 from pulumi.automation import LocalWorkspace, Stack
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.pulumi.cli_binary import find_cli
 from sloth.pulumi.command import Command
 

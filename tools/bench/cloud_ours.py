@@ -13,9 +13,9 @@ from typing import Any
 
 from sloth import registry
 from sloth.config.load import load_recorded_spec
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.model.plan import MachineRequest
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.pulumi import cloud_machines
 

@@ -10,8 +10,8 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.addon_manager.selection import list_default_addons
-from sloth.cluster.command_requirements import PLAN
+from sloth.addon_manager.select_and_order_addons import list_default_addons
+from sloth.cluster.up_and_plan_requirements import PLAN
 from sloth.config.default_addons import with_defaults
 from tests.e2e.cluster import Bed, docker
 from tools.bench.measure import once
@@ -23,8 +23,8 @@ NO_ADDONS = "  addons:\n" + "".join(f"    - {{name: {name}, enabled: false}}\n" 
 def node_image() -> str:
     """The baked node image that a cluster of the first spec uses."""
     from sloth import registry
-    from sloth.runtime.artifacts import prepare_deliveries
-    from sloth.runtime.spec import make_default_spec
+    from sloth.runtime.fetch_node_artifacts import prepare_deliveries
+    from sloth.runtime.load_spec_and_state import make_default_spec
 
     loaded = make_default_spec()
     loaded = replace(loaded, spec=with_defaults(loaded.spec, None))

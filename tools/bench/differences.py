@@ -25,19 +25,19 @@ from types import SimpleNamespace
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from sloth.backup.keys import append_signature, compute_fingerprint
+from sloth.backup.generate_keys_and_sign import append_signature, compute_fingerprint
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE, MANIFEST, build_backup_name, build_volume_filename
+from sloth.backup.remove_systemd_timer import OWN
 from sloth.backup.scripts import RUN, render_parts_upload, render_s3_upload, render_template
 from sloth.backup.state_entries import with_keys
 from sloth.backup.storage import open_location
-from sloth.backup.timer import OWN
 from sloth.cluster.volume_restore import backup_choice
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.model.volume import VolumeCopy, stand_in_for
-from sloth.object_store.url import parse_url
-from sloth.runtime.backup_files import open_volume_backup
+from sloth.model.common_command_options import Options
+from sloth.model.local_volume_types import VolumeCopy, stand_in_for
+from sloth.model.saved_cluster_state import Record
+from sloth.object_store.parse_state_url import parse_url
+from sloth.runtime.open_backup_files import open_volume_backup
 from tests.ports import free_port
 from tests.tools import conda, system
 from tests.unit.backup.material import keys

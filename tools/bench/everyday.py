@@ -13,8 +13,8 @@ from urllib.parse import urljoin
 
 import httpx2
 
-from sloth.demo.application import NAME
-from sloth.demo.server import DemoKube
+from sloth.demo.fake_api_server import DemoKube
+from sloth.demo.sample_app_releases import NAME
 from sloth.kube.audit import files
 from sloth.kube.audit.hash_chain import START, sealed
 from sloth.kube.audit.non_api_changes import describe_change, describe_result

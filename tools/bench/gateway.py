@@ -18,7 +18,7 @@ from typing import Any
 
 from sloth.kube import Client
 from sloth.micro.gateway.envoy.common import named_extension, socket_address
-from sloth.micro.gateway.pod import BOOTSTRAP
+from sloth.micro.gateway.pod_arguments_and_mounts import BOOTSTRAP
 from sloth.testing.kube import FakeKube
 from tests import tools
 from tests.kube.world import kubeconfig

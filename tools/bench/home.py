@@ -7,7 +7,7 @@ import secrets
 import tempfile
 from pathlib import Path
 
-from sloth.versions.data import version_data
+from sloth.versions.load_release_data import version_data
 from tests.e2e.cluster import Bed
 from tests.home.lab import Home, home_network
 

@@ -10,9 +10,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from sloth.health.mesh import PROBE
-from sloth.mesh.layout import OWN
-from sloth.mesh.wireguard import MeshView, PeerBundle, peer_files
-from sloth.model.facts import Facts
+from sloth.mesh.interface_name_and_paths import OWN
+from sloth.mesh.render_wireguard_config import MeshView, PeerBundle, peer_files
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.secret import Secret
 from sloth.phases.mesh.configure import is_mesh_current
 from tests.mesh.lab import Lab, Site, install

@@ -12,23 +12,23 @@ from ipaddress import IPv4Address
 from pathlib import Path
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.runner import run_phases
-from sloth.mesh.layout import OWN
-from sloth.mesh.membership import build_inputs_fact
-from sloth.mesh.node_steps import UNCHANGED, read_peer_digests, setup_steps
-from sloth.mesh.wireguard import peer_files, render_node_settings
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.engine.phase_runner import run_phases
+from sloth.mesh.incremental_peer_changes import build_inputs_fact
+from sloth.mesh.interface_name_and_paths import OWN
+from sloth.mesh.render_wireguard_config import peer_files, render_node_settings
+from sloth.mesh.wireguard_setup_steps import UNCHANGED, read_peer_digests, setup_steps
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Login, Machine, Node
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Put, Result, Step
 from sloth.model.plan import Plan
-from sloth.model.record import NodeRecord, Record
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.model.step import Ask, Put, Result, Step
 from sloth.phases.completion_marker import digest_steps
-from sloth.phases.connect import Connect
+from sloth.phases.log_in_and_rotate_host_keys import Connect
 from sloth.phases.mesh.configure import Mesh, build_mesh_view
-from sloth.testing.machines import FakeMachines
+from sloth.testing.fake_provider import FakeMachines
 from tests.fakes.state import MemoryState
 
 _FILES = "f" * 64  # the fact `mesh.files`

@@ -24,8 +24,8 @@ spec:
 """
 DRIVER = """
 import sys
-from sloth.runtime.context import RunContext
-from sloth.testing.machines import FakeMachines
+from sloth.runtime.run_context import RunContext
+from sloth.testing.fake_provider import FakeMachines
 machines = FakeMachines()
 RunContext.machines = lambda self, provider: machines
 from sloth.cli.entry import run

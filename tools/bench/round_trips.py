@@ -13,9 +13,9 @@ from typing import Any
 
 import yaml
 
-from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.render_manifest_templates import LABEL
 from sloth.applications.application import Application
-from sloth.applications.credentials import issue_token
+from sloth.applications.issue_and_revoke_access_tokens import issue_token
 from sloth.kube import Client
 from tests.kube.addons.helm import helm
 from tests.mirrored import newest

@@ -10,8 +10,8 @@ from urllib.parse import parse_qsl, urljoin, urlsplit
 import httpx2
 import msgspec
 
+from sloth.testing.fake_kube_request_handlers import Reply
 from sloth.testing.kube import FakeKube
-from sloth.testing.kube_request_handlers import Reply
 from tools.bench.ui import read_cpu, start_ui
 
 COUNTS = {"pods": 30_000, "replicasets": 8_000, "configmaps": 4_000, "secrets": 4_000, "deployments": 2_000, "services": 2_000}

@@ -22,8 +22,8 @@ from urllib.parse import parse_qsl, urljoin, urlsplit
 import msgspec
 from playwright.sync_api import Browser
 
+from sloth.testing.fake_kube_request_handlers import Reply
 from sloth.testing.kube import TOKEN, FakeKube
-from sloth.testing.kube_request_handlers import Reply
 from tests.web.chromium import launch, open_page
 from tests.web.churn import PODS, Churn, make_pod
 

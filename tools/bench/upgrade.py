@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from tests.e2e.cluster import SLOTH, Bed
 from tools.bench.measure import once
 
@@ -79,9 +79,9 @@ def _by_hand(bed: Bed) -> float:
 
 def _artifacts(bed: Bed) -> dict[str, dict[str, dict[str, str]]]:
     """Version of Kubernetes -> name of an image -> its version and file, as the cluster's lock pins them."""
-    from sloth.model.options import Options
-    from sloth.runtime.artifacts import find_known_artifacts
-    from sloth.runtime.spec import load
+    from sloth.model.common_command_options import Options
+    from sloth.runtime.fetch_node_artifacts import find_known_artifacts
+    from sloth.runtime.load_spec_and_state import load
 
     loaded = load(Options(files=(bed.spec,)))
     return {

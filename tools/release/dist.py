@@ -10,7 +10,7 @@ import tarfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from sloth.files.tar import extract
+from sloth.files.extract_tar_safely import extract
 from tools.release import changelog, debian, facts, image, libraries, papers, terraform, vscode
 from tools.release.git import Refused, clone, git
 

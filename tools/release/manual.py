@@ -11,7 +11,7 @@ from typer.main import get_command
 
 from sloth import __version__
 from sloth.cli.completion import render_completion_script
-from sloth.cli.kube.arguments import VERBS
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.help import format_subcommand_help, overview
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app

@@ -1,4 +1,4 @@
-# Refuses source ranges that would have no effect. sloth/security/source_ranges.py finds those of older Services.
+# Refuses source ranges that would have no effect. sloth/security/find_ignored_source_ranges.py finds those of older Services.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: digitalocean-ccm-ranges}

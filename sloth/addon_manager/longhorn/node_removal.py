@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from sloth.addon_manager.apply_set import delete_object
-from sloth.addon_manager.longhorn.replicas import NAMESPACE, Object, list_objects, read_replicas
+from sloth.addon_manager.longhorn.read_replica_status import NAMESPACE, Object, list_objects, read_replicas
 from sloth.errors import KubernetesError
 from sloth.model.text_formatting import format_short_list
 from sloth.model.timeout_factor import stretched

@@ -17,7 +17,7 @@ from pathlib import Path, PurePosixPath
 
 from sloth.artifacts.disk_full import build_disk_full_error, reports_full_disk
 from sloth.errors import MachinesError
-from sloth.files.progress_timeout import run_while_writing
+from sloth.files.run_download_until_stalled import run_while_writing
 
 log = logging.getLogger(__name__)
 # Documentation, translations and character set tables: nothing that a program needs to run as `C`.

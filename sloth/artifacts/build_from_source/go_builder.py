@@ -10,22 +10,22 @@ from functools import partial
 from itertools import chain, groupby
 from pathlib import Path
 
-from sloth.artifacts import oci_archive
-from sloth.artifacts.addon_file import describe_file_recipe, fetch_file
+from sloth.artifacts import write_oci_archive
 from sloth.artifacts.blob_store import Store, Stored
 from sloth.artifacts.build_from_source import debian_layer
-from sloth.artifacts.build_from_source.build_batch import Batch
-from sloth.artifacts.build_from_source.conda import fetch_program
-from sloth.artifacts.build_from_source.go_build import Build, is_test_binary
-from sloth.artifacts.build_from_source.module_file import DEFAULT, list_build_inputs, list_module_files
-from sloth.artifacts.build_from_source.toolchain import Toolchain, find_toolchain
+from sloth.artifacts.build_from_source.fetch_conda_program import fetch_program
+from sloth.artifacts.build_from_source.find_go_toolchain import Toolchain, find_toolchain
+from sloth.artifacts.build_from_source.list_go_mod_files import DEFAULT, list_build_inputs, list_module_files
+from sloth.artifacts.build_from_source.run_go_builds_in_sequence import Batch
+from sloth.artifacts.build_from_source.run_one_go_build import Build, is_test_binary
+from sloth.artifacts.download_addon_manifests import describe_file_recipe, fetch_file
 from sloth.artifacts.http_download import Http
 from sloth.artifacts.mirror_layout import ARCH, Variant
-from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.registry_mirrors_and_auth import Registries
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
-from sloth.model.artifact import Artifact, Need
-from sloth.model.event import Activity, Event
+from sloth.model.node_binary_and_image_types import Artifact, Need
+from sloth.model.progress_event_types import Activity, Event
 
 _REVISION = 2  # raised when this module makes other bytes of the same sources
 
@@ -196,7 +196,9 @@ class GoBuilder:
         links = {variant.need.link.format(arch=self._arch): variant.need.path} if variant.need.link else {}
         with self._store.scratch() as folder:
             archive = folder / "image.tar"
-            oci_archive.write_image(archive, variant.ref, files, entrypoint=list(files), base=base, arch=self._arch, links=links)
+            write_oci_archive.write_image(
+                archive, variant.ref, files, entrypoint=list(files), base=base, arch=self._arch, links=links
+            )
             blob = self._store.adopt(archive)
         self._store.remember(key, blob)
         return blob

@@ -9,16 +9,16 @@ from functools import cache
 from shlex import join
 from urllib.parse import urlsplit
 
-from sloth.artifacts.docker_login import normalize_registry_name
 from sloth.artifacts.http_download import Http
-from sloth.artifacts.registry_access import Endpoint, Registries, build_origin_endpoint
+from sloth.artifacts.read_docker_credentials import normalize_registry_name
+from sloth.artifacts.registry_mirrors_and_auth import Endpoint, Registries, build_origin_endpoint
 from sloth.artifacts.registry_pull import parse_image_reference
-from sloth.contracts.artifact_delivery import FOLDER
+from sloth.contracts.artifact_install_steps import FOLDER
 from sloth.engine.shell import build_upload_check
-from sloth.model.artifact import Artifact
+from sloth.model.node_binary_and_image_types import Artifact
+from sloth.model.node_step_types import Do, Upload
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Do, Upload
 from sloth.node_setup.file_templates import Texts
 from sloth.node_setup.proxy_and_certificates import list_no_proxy_entries
 

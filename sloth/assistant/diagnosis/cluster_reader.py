@@ -12,21 +12,21 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from sloth.assistant.diagnosis import cpu_pressure
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.complaint import Complaint
+from sloth.assistant.diagnosis.classify_user_complaint import Complaint
 from sloth.assistant.object_lookup import Target, find_builtin_resource
-from sloth.assistant.probing.kubelet import KUBELET_CONNECTION_ERROR
-from sloth.assistant.probing.pods import Socket, list_listening_sockets
-from sloth.assistant.progress import read_machines_with_timeout
+from sloth.assistant.probing.check_kubelet_reachable import KUBELET_CONNECTION_ERROR
+from sloth.assistant.probing.in_container_network_probes import Socket, list_listening_sockets
+from sloth.assistant.step_progress_and_timeouts import read_machines_with_timeout
 from sloth.errors import ConnectError, KubernetesError, SlothError
-from sloth.fleet.scope import Scope
-from sloth.health.logs.timestamps import LOST_LOG, DatedLine, parse_log
+from sloth.fleet.request_scope import Scope
+from sloth.health.logs.parse_timestamped_log import LOST_LOG, DatedLine, parse_log
 from sloth.kube import EVERYWHERE, ApiError, Resource
-from sloth.kube.api import format_label_selector
+from sloth.kube.selectors_patches_and_pages import format_label_selector
 from sloth.kube.wire import METADATA, Object, Request
-from sloth.kube.workloads.events import drop_resolved_failures, get_last_seen_time, sort_by_last_seen
+from sloth.kube.workloads.filter_and_format_events import drop_resolved_failures, get_last_seen_time, sort_by_last_seen
 from sloth.kube.workloads.object_relations import selects
 from sloth.kube.workloads.times import measure_age, read_http_date
-from sloth.kube.workloads.view import Map, part
+from sloth.kube.workloads.typed_view_base import Map, part
 from sloth.model.severity import Severity
 
 if TYPE_CHECKING:
@@ -329,7 +329,9 @@ class Reader:
             return []
 
         def read() -> tuple[builtins.list[Cause], builtins.list[str], builtins.list[Verdict]]:
-            from sloth.assistant.diagnosis.machines import diagnose_machines  # slow to import, and most questions do without
+            from sloth.assistant.diagnosis.diagnose_machines_over_ssh import (
+                diagnose_machines,
+            )  # slow to import, and most questions do without
 
             return diagnose_machines(self.scope.options, api=api)
 
@@ -352,7 +354,7 @@ class Reader:
         """Return the verdict of `sloth health` on each application, if the user may run that command."""
 
         def read() -> builtins.list[Verdict]:
-            from sloth.assistant.diagnosis.machines import read_verdicts  # slow to import
+            from sloth.assistant.diagnosis.diagnose_machines_over_ssh import read_verdicts  # slow to import
 
             return read_verdicts(self.scope.options)
 

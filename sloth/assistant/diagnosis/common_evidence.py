@@ -10,22 +10,26 @@ from typing import Literal
 
 from sloth.assistant.diagnosis.cause import create_evidence
 from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists
-from sloth.assistant.diagnosis.environment import list_config_sources
-from sloth.assistant.diagnosis.events import count_event
+from sloth.assistant.diagnosis.find_faults_in_running_pods import (
+    choose_pods_for_logs,
+    is_terminating_or_failed,
+    list_started_containers,
+)
 from sloth.assistant.diagnosis.last_change import LastChange, describe_last_change, find_last_write
 from sloth.assistant.diagnosis.log_noise import classify_log, is_recurring_event, read_latest_log
-from sloth.assistant.diagnosis.pod_case import Case, find_owner, get_pod_template, to_target
-from sloth.assistant.diagnosis.running_pods import choose_pods_for_logs, is_terminating_or_failed, list_started_containers
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import Case, find_owner, get_pod_template, to_target
+from sloth.assistant.diagnosis.read_container_variables import list_config_sources
+from sloth.assistant.diagnosis.select_relevant_events import count_event
 from sloth.assistant.diagnosis.symptoms import find_by_name, list_containers
 from sloth.assistant.diagnosis.workloads import KINDS_WITH_PODS, list_pods_of
 from sloth.health.logs.error_lines import group_errors
-from sloth.health.logs.timestamps import DatedLine
+from sloth.health.logs.parse_timestamped_log import DatedLine
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import get_last_seen_time
+from sloth.kube.workloads.filter_and_format_events import get_last_seen_time
 from sloth.kube.workloads.object_health import is_sick, summarize_state
 from sloth.kube.workloads.status_conventions import list_maps
-from sloth.kube.workloads.view import part, text
+from sloth.kube.workloads.typed_view_base import part, text
 
 Standing = Literal["current", "over", "harmless"]
 _LAST_LINES = 4

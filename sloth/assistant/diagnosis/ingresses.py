@@ -7,12 +7,12 @@ from copy import deepcopy
 from typing import Any
 
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.certificates import check_certificate
+from sloth.assistant.diagnosis.check_ingress_certificate import check_certificate
 from sloth.assistant.diagnosis.cluster_reader import Reader
-from sloth.assistant.diagnosis.pod_case import build_cause, build_patch_fix, build_suspicion, to_target
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import build_cause, build_patch_fix, build_suspicion, to_target
 from sloth.assistant.object_lookup import Target, find_similar_name
 from sloth.kube.wire import Object
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 _DEFAULT = "ingressclass.kubernetes.io/is-default-class"
 _ACTION = "use-annotation"  # with this port, AWS Load Balancer Controller takes the name for an annotation's, not a Service's

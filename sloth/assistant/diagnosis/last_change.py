@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from sloth.assistant.diagnosis.check_if_rollout_caused_fault import list_pod_spec_changes
 from sloth.assistant.diagnosis.cluster_reader import Reader
-from sloth.assistant.diagnosis.pod_case import to_target
-from sloth.assistant.diagnosis.rollouts import list_pod_spec_changes
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import to_target
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 
 @dataclass(frozen=True)

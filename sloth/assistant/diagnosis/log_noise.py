@@ -10,19 +10,19 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from sloth.assistant.diagnosis.cluster_reader import Reader
-from sloth.assistant.diagnosis.events import count_event
-from sloth.assistant.diagnosis.logs import get_question_topic, is_irrelevant_telemetry
-from sloth.assistant.diagnosis.pod_case import Case
+from sloth.assistant.diagnosis.find_causes_in_logs import get_question_topic, is_irrelevant_telemetry
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import Case
+from sloth.assistant.diagnosis.select_relevant_events import count_event
 from sloth.health.logs.access_log import Request, is_crawler_path
 from sloth.health.logs.error_lines import is_error, is_progress_line, is_warning, normalize_line
 from sloth.health.logs.error_rates import FAILED_REQUEST_TTL, LogAnalysis
 from sloth.health.logs.known_errors import is_connection_failure
-from sloth.health.logs.timestamps import DatedLine
-from sloth.kube.kstatus import index_conditions
+from sloth.health.logs.parse_timestamped_log import DatedLine
+from sloth.kube.object_readiness import index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import get_last_seen_time
-from sloth.kube.workloads.object_state import STARTING
-from sloth.kube.workloads.view import Map, part, parts
+from sloth.kube.workloads.filter_and_format_events import get_last_seen_time
+from sloth.kube.workloads.health_result_type import STARTING
+from sloth.kube.workloads.typed_view_base import Map, part, parts
 
 # Seconds without a repetition until it is over: for an error of the start, for a later one, and for any.
 _QUIET_AFTER_START, _QUIET, _LONGEST_QUIET = 20, 180, 3600

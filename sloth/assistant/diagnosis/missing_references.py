@@ -8,10 +8,10 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
-from sloth.assistant.diagnosis.pod_case import Case
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import Case
 from sloth.assistant.diagnosis.released_volumes import find_former_volumes
 from sloth.assistant.object_lookup import find_similar_name
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 from sloth.model.change import ApplyManifests, Mend
 
 # Kind -> its resource, the code, and where a pod's spec names one: (the key above, the key of the name).

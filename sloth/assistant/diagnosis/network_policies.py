@@ -8,16 +8,16 @@ from dataclasses import dataclass, replace
 from ipaddress import ip_address, ip_network
 from typing import Any, Literal
 
-from sloth.addon_manager.render import LABEL
-from sloth.applications.network_policy import ALLOW_WITH
+from sloth.addon_manager.render_manifest_templates import LABEL
+from sloth.applications.build_network_policies import ALLOW_WITH
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.cluster_reader import Reader, get_labels
-from sloth.assistant.diagnosis.pod_case import Case, find_owner, to_target
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import Case, find_owner, to_target
 from sloth.assistant.diagnosis.symptoms import list_containers
 from sloth.health.system_workloads import DNS_LABELS
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_relations import selects
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 from sloth.model.change import ApplyManifests, Mend
 
 Direction = Literal["ingress", "egress"]

@@ -9,19 +9,19 @@ from dataclasses import replace
 
 from sloth.assistant.diagnosis import scheduling
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.certainty import REPLACED
+from sloth.assistant.diagnosis.check_if_rollout_caused_fault import relate_causes_to_rollout
 from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists
-from sloth.assistant.diagnosis.containers import explain_crash, explain_start_failure, explain_tiny_memory_limit
-from sloth.assistant.diagnosis.generic_rules import examine_deletion
-from sloth.assistant.diagnosis.images import explain_pull_failure
-from sloth.assistant.diagnosis.logs import explain_log, quote_log
+from sloth.assistant.diagnosis.deletion_and_condition_rules import examine_deletion
+from sloth.assistant.diagnosis.demote_unproven_fixes import REPLACED
+from sloth.assistant.diagnosis.explain_container_crashes import explain_crash, explain_start_failure, explain_tiny_memory_limit
+from sloth.assistant.diagnosis.explain_image_pull_failure import explain_pull_failure
+from sloth.assistant.diagnosis.find_causes_in_logs import explain_log, quote_log
 from sloth.assistant.diagnosis.missing_references import explain_broken_reference
-from sloth.assistant.diagnosis.pod_case import SETTLING_SECONDS, Case, find_owner
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import SETTLING_SECONDS, Case, find_owner
 from sloth.assistant.diagnosis.probes import explain_unready
-from sloth.assistant.diagnosis.rollouts import relate_causes_to_rollout
 from sloth.assistant.diagnosis.symptoms import Symptom, find_pod_symptoms
 from sloth.assistant.object_lookup import Target
-from sloth.kube.kstatus import has_ready_condition, index_conditions
+from sloth.kube.object_readiness import has_ready_condition, index_conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import (
     find_blocking_init_container,
@@ -32,7 +32,7 @@ from sloth.kube.workloads.object_health import (
     summarize_state,
 )
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 _MOST_GROUPS = 60  # each costs requests for events and logs
 _RECENT, _SLOW = 600, 300  # seconds: an eviction is news for ten minutes; a start that takes longer is stuck

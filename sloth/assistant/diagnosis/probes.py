@@ -10,16 +10,21 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
-from sloth.assistant.diagnosis.certainty import EARLIER_RUN, UNDECLARED
-from sloth.assistant.diagnosis.events import STOPPED, are_throttled, select_events_at_exit, select_events_while_unready
-from sloth.assistant.diagnosis.logs import explain_log, quote_log
-from sloth.assistant.diagnosis.pod_case import Case
-from sloth.assistant.diagnosis.ports import HANDLERS, get_probe_port, list_declared_ports, resolve_port
-from sloth.assistant.diagnosis.sockets import find_listening_ports
+from sloth.assistant.diagnosis.demote_unproven_fixes import EARLIER_RUN, UNDECLARED
+from sloth.assistant.diagnosis.find_causes_in_logs import explain_log, quote_log
+from sloth.assistant.diagnosis.find_listening_ports import HANDLERS, get_probe_port, list_declared_ports, resolve_port
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import Case
+from sloth.assistant.diagnosis.probe_pod_listening_sockets import find_listening_ports
+from sloth.assistant.diagnosis.select_relevant_events import (
+    STOPPED,
+    are_throttled,
+    select_events_at_exit,
+    select_events_while_unready,
+)
 from sloth.assistant.diagnosis.symptoms import is_about_container
 from sloth.health.logs.error_rates import PROBES
 from sloth.kube.workloads.object_health import list_sidecars
-from sloth.kube.workloads.view import Map, number, part, text
+from sloth.kube.workloads.typed_view_base import Map, number, part, text
 
 _BAD_REQUEST = "A probe sends the pod's address as Host: allow it, or set Host in httpHeaders. A TLS port needs `scheme: HTTPS`."
 _SIGNALLED = (137, 143)

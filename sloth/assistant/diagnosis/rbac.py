@@ -9,12 +9,12 @@ from dataclasses import dataclass, replace
 
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.cluster_reader import Reader
-from sloth.assistant.diagnosis.pod_case import build_cause, build_suspicion
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import build_cause, build_suspicion
 from sloth.assistant.object_lookup import find_builtin_resource, find_similar_name
 from sloth.errors import SlothError
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 _VERBS = {
     **{verb: verb for verb in ("get", "list", "watch", "create", "update", "patch", "delete")},

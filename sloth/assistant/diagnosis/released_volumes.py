@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.pod_case import build_cause, build_patch_fix
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import build_cause, build_patch_fix
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.kube.workloads.view import part, text
+from sloth.kube.workloads.typed_view_base import part, text
 
 
 def find_former_volumes(volumes: Sequence[Object], namespace: str, name: str, uid: str = "") -> list[Object]:

@@ -6,13 +6,20 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from sloth.assistant.diagnosis.applications import apply_verdicts, list_healthy_parts
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.certainty import GOES_ON, MAY_BE_HARMLESS, MAY_BE_MEANT, REPLACED, SYMPTOM, demote_uncertain_fix
 from sloth.assistant.diagnosis.cluster_reader import Ages, Reader
 from sloth.assistant.diagnosis.common_evidence import Facts
-from sloth.assistant.diagnosis.headline import describe_subject
-from sloth.assistant.diagnosis.health_confidence import describe_healthy_evidence, find_health_doubt
+from sloth.assistant.diagnosis.demote_unproven_fixes import (
+    GOES_ON,
+    MAY_BE_HARMLESS,
+    MAY_BE_MEANT,
+    REPLACED,
+    SYMPTOM,
+    demote_uncertain_fix,
+)
+from sloth.assistant.diagnosis.explain_no_cause_found import describe_healthy_evidence, find_health_doubt
+from sloth.assistant.diagnosis.merge_application_verdicts import apply_verdicts, list_healthy_parts
+from sloth.assistant.diagnosis.status_summary_line import describe_subject
 from sloth.health.applications import verdict as applications
 from sloth.model.severity import Severity
 from sloth.model.text_formatting import pluralize

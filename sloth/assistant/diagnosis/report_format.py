@@ -6,9 +6,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.certainty import UNPROBED
 from sloth.assistant.diagnosis.cluster_reader import Ages
 from sloth.assistant.diagnosis.common_evidence import CountedMessage
+from sloth.assistant.diagnosis.demote_unproven_fixes import UNPROBED
 from sloth.assistant.diagnosis.report import Report
 from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan
 from sloth.health.logs.error_lines import is_error, normalize_line

@@ -10,28 +10,41 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import aclosing
 from dataclasses import replace
 
-from sloth.assistant.diagnosis import gateways, nodes, scaling, workloads
-from sloth.assistant.diagnosis.admission import examine_webhooks
+from sloth.assistant.diagnosis import (
+    autoscaler_and_pdb_checks,
+    check_gateway_references,
+    node_control_plane_dns_checks,
+    workloads,
+)
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists
 from sloth.assistant.diagnosis.common_evidence import Facts, gather_facts
-from sloth.assistant.diagnosis.generic_rules import align_with_health_status, examine_conditions, examine_deletion
+from sloth.assistant.diagnosis.deletion_and_condition_rules import align_with_health_status, examine_conditions, examine_deletion
+from sloth.assistant.diagnosis.explain_rejected_pods import examine_webhooks
+from sloth.assistant.diagnosis.explain_unbound_pvc import examine_claim
+from sloth.assistant.diagnosis.find_faults_in_running_pods import inspect_running_pods
+from sloth.assistant.diagnosis.find_ready_but_failing_pods import survey_log_failures
+from sloth.assistant.diagnosis.find_traffic_dropping_settings import examine_network_policy
 from sloth.assistant.diagnosis.ingresses import examine_ingress
-from sloth.assistant.diagnosis.log_failures import survey_log_failures
-from sloth.assistant.diagnosis.pod_case import CONTROL_PLANE, DNS, DNS_LOGS, KUBELET, MACHINES, NETWORK, to_target
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import (
+    CONTROL_PLANE,
+    DNS,
+    DNS_LOGS,
+    KUBELET,
+    MACHINES,
+    NETWORK,
+    to_target,
+)
 from sloth.assistant.diagnosis.pods import examine_pods
 from sloth.assistant.diagnosis.rbac import examine_account, examine_binding
 from sloth.assistant.diagnosis.report import Report, build_report
-from sloth.assistant.diagnosis.running_pods import inspect_running_pods
 from sloth.assistant.diagnosis.services import examine_service
 from sloth.assistant.diagnosis.starting_points import Start, start_at_target, start_survey
-from sloth.assistant.diagnosis.storage import examine_claim
-from sloth.assistant.diagnosis.traffic import examine_network_policy
 from sloth.assistant.object_lookup import Target
-from sloth.assistant.progress import label_progress_step
+from sloth.assistant.step_progress_and_timeouts import label_progress_step
 from sloth.errors import SlothError
 from sloth.fleet.external_cluster_hints import choose_hint
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube.wire import Object
 
 _RULES: dict[str, Callable[[Reader, Object], Awaitable[list[Cause]]]] = {
@@ -39,14 +52,14 @@ _RULES: dict[str, Callable[[Reader, Object], Awaitable[list[Cause]]]] = {
     "cronjobs.batch": workloads.examine_cron_job,
     "daemonsets.apps": workloads.examine_workload,
     "deployments.apps": workloads.examine_workload,
-    "horizontalpodautoscalers.autoscaling": scaling.examine_autoscaler,
+    "horizontalpodautoscalers.autoscaling": autoscaler_and_pdb_checks.examine_autoscaler,
     "ingresses.networking.k8s.io": examine_ingress,
     "jobs.batch": workloads.examine_job,
     "mutatingwebhookconfigurations.admissionregistration.k8s.io": examine_webhooks,
     "networkpolicies.networking.k8s.io": examine_network_policy,
-    "nodes": nodes.examine_node,
+    "nodes": node_control_plane_dns_checks.examine_node,
     "persistentvolumeclaims": examine_claim,
-    "poddisruptionbudgets.policy": scaling.examine_disruption_budget,
+    "poddisruptionbudgets.policy": autoscaler_and_pdb_checks.examine_disruption_budget,
     "pods": lambda reader, pod: examine_pods(reader, [pod]),
     "replicasets.apps": workloads.examine_workload,
     "replicationcontrollers": workloads.examine_workload,
@@ -130,13 +143,15 @@ async def examine_target(reader: Reader, target: Target, item: Object | None) ->
     if target.kind == MACHINES.kind:
         return await reader.read_machines(target.name)
     if target.kind == NETWORK.kind:
-        return await nodes.examine_network(reader, target.name)
+        return await node_control_plane_dns_checks.examine_network(reader, target.name)
     if target.kind == KUBELET.kind:
-        return await nodes.examine_kubelet(reader, target.name)
+        return await node_control_plane_dns_checks.examine_kubelet(reader, target.name)
     if target == DNS_LOGS:
-        return await nodes.examine_dns_logs(reader)
+        return await node_control_plane_dns_checks.examine_dns_logs(reader)
     if target in (DNS, CONTROL_PLANE):
-        return await (nodes.examine_dns if target == DNS else nodes.examine_control_plane)(reader)
+        return await (
+            node_control_plane_dns_checks.examine_dns if target == DNS else node_control_plane_dns_checks.examine_control_plane
+        )(reader)
     item = item or await reader.get(target.kind, target.namespace, target.name)
     if item is None:
         return []
@@ -149,8 +164,8 @@ async def _find_hidden_faults(reader: Reader, item: Object) -> list[Cause]:
     target = to_target(item)
     if not reader.is_thorough or not reader.concerns(target):
         return []
-    if target.kind.endswith(gateways.GROUP):
-        return await gateways.check_references(reader, item)
+    if target.kind.endswith(check_gateway_references.GROUP):
+        return await check_gateway_references.check_references(reader, item)
     return await inspect_running_pods(reader, item) if target.kind in workloads.KINDS_WITH_PODS else []
 
 

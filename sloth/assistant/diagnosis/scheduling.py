@@ -14,15 +14,23 @@ from decimal import Decimal
 from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.cluster_reader import Reader, get_labels
 from sloth.assistant.diagnosis.missing_references import explain_broken_reference
-from sloth.assistant.diagnosis.pod_case import CONTROL_PLANE, SETTLING_SECONDS, Case, Fix, build_cause, build_patch_fix, to_target
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import (
+    CONTROL_PLANE,
+    SETTLING_SECONDS,
+    Case,
+    Fix,
+    build_cause,
+    build_patch_fix,
+    to_target,
+)
 from sloth.assistant.object_lookup import Target, find_similar_name
 from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import build_cordon_patch
 from sloth.kube.workloads.object_health import read_state
 from sloth.kube.workloads.pod_resources import sum_resource
 from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, parse_quantity
-from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.model import node_selection
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
+from sloth.model import match_affinity_and_taints
 from sloth.model.change import Mend, RunOperation
 
 _NODE_STATE_TAINTS = ("node.kubernetes.io/", "node.cloudprovider.kubernetes.io/")
@@ -182,7 +190,7 @@ def explain_node_selector(case: Case, nodes: Sequence[Object], evidence: Sequenc
         return case.conclude("node-selector", summary, evidence, guess=guess, advice="Label a node, or correct the selector.")
     rules = [
         f"{x['key']} {x['operator']} {', '.join(x.get('values', ()))}"
-        for term in node_selection.list_required_terms(case.spec)
+        for term in match_affinity_and_taints.list_required_terms(case.spec)
         for x in parts(term, "matchExpressions")
     ]
     summary, advice = "no node matches its node affinity and selector", "Label a node, or correct the rule."
@@ -198,7 +206,7 @@ def explain_taint(case: Case, nodes: Sequence[Object], evidence: Sequence[Eviden
     fix = Fix(f"Let {case.label} tolerate {words}", lambda spec: spec.setdefault("tolerations", []).extend(tolerations))
     selects_them = bool(
         part(case.spec, "nodeSelector").keys() - {"kubernetes.io/os", "kubernetes.io/arch"}
-        or node_selection.list_required_terms(case.spec)
+        or match_affinity_and_taints.list_required_terms(case.spec)
     )
     summary = f"it does not tolerate the taint {words} of node {node['metadata']['name']}, and no other node is open to it"
     advice = "" if selects_them else "Add a toleration if it belongs on that node, or add a node without the taint."
@@ -206,11 +214,11 @@ def explain_taint(case: Case, nodes: Sequence[Object], evidence: Sequence[Eviden
 
 
 def matches_node(spec: Map, node: Object) -> bool:
-    return node_selection.selects_node(spec, node["metadata"]["name"], get_labels(node))
+    return match_affinity_and_taints.selects_node(spec, node["metadata"]["name"], get_labels(node))
 
 
 def list_untolerated_taints(spec: Map, node: Object) -> list[Map]:
-    return node_selection.list_untolerated_taints(spec, parts(part(node, "spec"), "taints"))
+    return match_affinity_and_taints.list_untolerated_taints(spec, parts(part(node, "spec"), "taints"))
 
 
 def list_deliberate_taints(spec: Map, node: Object) -> list[Map]:
@@ -219,7 +227,7 @@ def list_deliberate_taints(spec: Map, node: Object) -> list[Map]:
 
 
 def _matches_terms(terms: Sequence[Map], node: Object) -> bool:
-    return node_selection.matches_affinity_terms(terms, node["metadata"]["name"], get_labels(node))
+    return match_affinity_and_taints.matches_affinity_terms(terms, node["metadata"]["name"], get_labels(node))
 
 
 async def _list_volume_affinities(case: Case) -> list[tuple[str, list[Map]]]:

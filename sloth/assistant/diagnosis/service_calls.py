@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.assistant.diagnosis.cause import Cause, Evidence
-from sloth.assistant.diagnosis.environment import read_variables
 from sloth.assistant.diagnosis.network_policies import (
     check_dns_policy,
     check_external_egress,
@@ -15,12 +14,13 @@ from sloth.assistant.diagnosis.network_policies import (
     list_service_pods,
     resolve_target_port,
 )
-from sloth.assistant.diagnosis.pod_case import DNS, DNS_LOGS, NETWORK, Case, Fix, to_target
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import DNS, DNS_LOGS, NETWORK, Case, Fix, to_target
+from sloth.assistant.diagnosis.read_container_variables import read_variables
 from sloth.assistant.object_lookup import find_similar_name
 from sloth.health.logs.error_lines import is_error
 from sloth.health.logs.known_errors import is_connection_failure
 from sloth.kube.wire import Object
-from sloth.kube.workloads.view import part, parts, text
+from sloth.kube.workloads.typed_view_base import part, parts, text
 
 # As Go, glibc, musl, BusyBox, curl, Node, Java and PostgreSQL's client say it.
 _UNRESOLVED = re.compile(

@@ -9,15 +9,17 @@ from copy import deepcopy
 from dataclasses import replace
 
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.certainty import UNDECLARED
 from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists, get_labels
+from sloth.assistant.diagnosis.demote_unproven_fixes import UNDECLARED
+from sloth.assistant.diagnosis.find_listening_ports import get_probe_port, list_declared_ports
+from sloth.assistant.diagnosis.find_traffic_dropping_settings import check_external_name, check_routing
 from sloth.assistant.diagnosis.network_policies import (
     list_isolating_policies,
     list_service_pods,
     resolve_target_port,
     rule_allows_port,
 )
-from sloth.assistant.diagnosis.pod_case import (
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import (
     WORKLOADS,
     build_cause,
     build_patch_fix,
@@ -26,17 +28,15 @@ from sloth.assistant.diagnosis.pod_case import (
     get_pod_template,
     to_target,
 )
-from sloth.assistant.diagnosis.ports import get_probe_port, list_declared_ports
-from sloth.assistant.diagnosis.sockets import ListeningPorts, find_listening_ports
+from sloth.assistant.diagnosis.probe_pod_listening_sockets import ListeningPorts, find_listening_ports
 from sloth.assistant.diagnosis.symptoms import list_containers
-from sloth.assistant.diagnosis.traffic import check_external_name, check_routing
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.assistant.object_lookup import find_similar_name
 from sloth.health.logs.error_rates import PROBES
 from sloth.kube.wire import Object
-from sloth.kube.workloads.load_balancers import explain_missing_address
+from sloth.kube.workloads.explain_pending_load_balancer import explain_missing_address
 from sloth.kube.workloads.object_health import read_state, summarize_state
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 
 async def examine_service(reader: Reader, service: Object) -> list[Cause]:

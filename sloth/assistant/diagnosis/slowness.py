@@ -6,13 +6,13 @@ import re
 from collections.abc import Sequence
 
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.logs import quote_error_groups
-from sloth.assistant.diagnosis.pod_case import Case, build_suspicion
+from sloth.assistant.diagnosis.find_causes_in_logs import quote_error_groups
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import Case, build_suspicion
 from sloth.assistant.diagnosis.symptoms import find_by_name
 from sloth.assistant.object_lookup import Target
 from sloth.health.logs.error_lines import group_errors
 from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, parse_quantity
-from sloth.kube.workloads.view import part, parts, text
+from sloth.kube.workloads.typed_view_base import part, parts, text
 
 _SMALL_CPU = "200m"
 _SLOW = re.compile(

@@ -6,17 +6,18 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from sloth.assistant.diagnosis.admission import WEBHOOKS
-from sloth.assistant.diagnosis.applications import examine_applications
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.certainty import UNPROBED
+from sloth.assistant.diagnosis.check_gateway_references import list_routes
 from sloth.assistant.diagnosis.cluster_reader import Reader, gather_lists, get_labels
-from sloth.assistant.diagnosis.gateways import list_routes
+from sloth.assistant.diagnosis.demote_unproven_fixes import UNPROBED
+from sloth.assistant.diagnosis.explain_rejected_pods import WEBHOOKS
+from sloth.assistant.diagnosis.find_faults_in_running_pods import inspect_running_pods
 from sloth.assistant.diagnosis.ingresses import list_backends
+from sloth.assistant.diagnosis.list_other_unhealthy_objects import list_unhealthy_objects
+from sloth.assistant.diagnosis.merge_application_verdicts import examine_applications
 from sloth.assistant.diagnosis.missing_references import list_referenced_names
 from sloth.assistant.diagnosis.network_policies import check_dns_policy, check_policies
-from sloth.assistant.diagnosis.other_kinds import list_unhealthy_objects
-from sloth.assistant.diagnosis.pod_case import (
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import (
     CONTROL_PLANE,
     DNS,
     KUBELET,
@@ -30,19 +31,18 @@ from sloth.assistant.diagnosis.pod_case import (
     to_target,
 )
 from sloth.assistant.diagnosis.pods import examine_pods
-from sloth.assistant.diagnosis.running_pods import inspect_running_pods
 from sloth.assistant.diagnosis.service_calls import check_path_to_service, check_resolver
 from sloth.assistant.diagnosis.services import check_target_ports
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.assistant.object_lookup import Target
-from sloth.assistant.probing.pods import probe_service_connection, probe_service_dns
+from sloth.assistant.probing.in_container_network_probes import probe_service_connection, probe_service_dns
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
 from sloth.kube.workloads.disruption_budgets import allowed
 from sloth.kube.workloads.object_health import summarize_state
 from sloth.kube.workloads.object_relations import controller, selects
 from sloth.kube.workloads.triage import Allow, triage
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 
 _IN_NAMESPACES = (
     *WORKLOADS, "cronjobs.batch", "jobs.batch", "services", "ingresses", "persistentvolumeclaims", "horizontalpodautoscalers",

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from sloth.kube.kstatus import index_conditions
+from sloth.kube.object_readiness import index_conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import evaluate_container, is_sick, list_container_statuses, summarize_state
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 Branch = Literal["gate", "scheduling", "eviction", "image", "crash", "start", "probe", "mount", "sandbox", "failure", "refusal"]
 _EXIT_CODES = {126: "its command is not executable", 127: "its command was not found", 137: "killed", 143: "terminated"}

@@ -7,12 +7,14 @@ import re
 from dataclasses import replace
 
 from sloth.assistant.diagnosis import scheduling
-from sloth.assistant.diagnosis.admission import explain_refusal
 from sloth.assistant.diagnosis.cause import Cause, create_evidence
-from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
+from sloth.assistant.diagnosis.check_if_rollout_caused_fault import relate_causes_to_rollout
 from sloth.assistant.diagnosis.cluster_reader import Reader
+from sloth.assistant.diagnosis.demote_unproven_fixes import MAY_BE_MEANT
+from sloth.assistant.diagnosis.explain_rejected_pods import explain_refusal
+from sloth.assistant.diagnosis.find_traffic_dropping_settings import check_governing_service
 from sloth.assistant.diagnosis.network_policies import list_service_pods
-from sloth.assistant.diagnosis.pod_case import (
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import (
     CONTROL_PLANE,
     SETTLING_SECONDS,
     WORKLOADS,
@@ -25,19 +27,17 @@ from sloth.assistant.diagnosis.pod_case import (
     to_target,
 )
 from sloth.assistant.diagnosis.pods import examine_pods
-from sloth.assistant.diagnosis.rollouts import relate_causes_to_rollout
 from sloth.assistant.diagnosis.symptoms import find_workload_symptoms
-from sloth.assistant.diagnosis.traffic import check_governing_service
 from sloth.health.addons import HOLD_LABEL, name_owning_entry
-from sloth.kube.kstatus import health, index_conditions
+from sloth.kube.object_readiness import health, index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.job_runs import measure_hung_run_age
+from sloth.kube.workloads.find_hung_and_outdated_runs import measure_hung_run_age
+from sloth.kube.workloads.find_pod_workload import is_controlled_by
 from sloth.kube.workloads.object_health import read_state, summarize_state
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.owners import is_controlled_by
-from sloth.kube.workloads.problems import find_problem
 from sloth.kube.workloads.times import format_duration
-from sloth.kube.workloads.view import number, part, parts, text
+from sloth.kube.workloads.typed_view_base import number, part, parts, text
+from sloth.kube.workloads.unhealthy_state_to_finding import find_problem
 from sloth.model.severity import Severity
 
 KINDS_WITH_PODS = (*WORKLOADS, "jobs.batch", "cronjobs.batch", "pods")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from sloth.assistant.english.grammar import Rule
+from sloth.assistant.english.match_sentence_to_rules import Rule
 
 _change_rule = partial(Rule, changes=True)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sloth.assistant.english.change_rules import CONTAINER, REPLICAS
-from sloth.assistant.english.grammar import Rule
+from sloth.assistant.english.match_sentence_to_rules import Rule
 
 _SINCE = (
     r"(?:(?:since|--since|in|over|during|from|within)[ =])?(?:the )?(?:(?:last|past) )?"

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 
-from sloth.analytics.cost import Grouping
-from sloth.assistant.answer import Answer
+from sloth.analytics.split_node_cost_among_pods import Grouping
+from sloth.assistant.answer_type import Answer
 from sloth.assistant.insights.anomalies import report_anomalies
-from sloth.assistant.insights.capacity import report_node_failure, report_pod_fit
 from sloth.assistant.insights.cluster_data import Evidence
 from sloth.assistant.insights.cost import report_cost
 from sloth.assistant.insights.findings import Report, add_plans
 from sloth.assistant.insights.forecasts import report_forecasts
 from sloth.assistant.insights.report_format import format_cost, format_report
+from sloth.assistant.insights.simulate_failure_and_pod_fit import report_node_failure, report_pod_fit
 from sloth.assistant.insights.suggestions import report_suggestions
 from sloth.assistant.object_lookup import Target
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 
 __all__ = ["anomalies", "cost", "count_fitting_pods", "forecast", "simulate_failure", "suggest"]
 

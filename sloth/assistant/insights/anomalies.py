@@ -8,15 +8,15 @@ from datetime import UTC, datetime
 from typing import NamedTuple
 
 from sloth.analytics.anomalies import MIN_DAYS, Anomaly, count_sampled_days, find_anomalies
-from sloth.analytics.usage_history import DAY, HOUR, History, Series
+from sloth.analytics.parse_usage_history import DAY, HOUR, History, Series
 from sloth.assistant.insights.cluster_data import Evidence
 from sloth.assistant.insights.common_fixes import build_add_nodes_fix, build_rollout_fix
 from sloth.assistant.insights.findings import Chart, Report, Unit
 from sloth.assistant.insights.report_format import format_amount
-from sloth.fleet.timeline import Change, read_changes
-from sloth.kube.workloads.owners import Key
+from sloth.fleet.change_timeline import Change, read_changes
+from sloth.kube.workloads.find_pod_workload import Key
 from sloth.model.text_formatting import pluralize
-from sloth.terminal.times import age
+from sloth.terminal.format_time import age
 
 # The name and unit of a series, and the smallest excess that matters if it has no total.
 _SERIES: dict[str, tuple[str, Unit, float]] = {

@@ -8,21 +8,21 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from sloth.analytics.cluster_snapshot import Snapshot, build_snapshot
-from sloth.analytics.usage_history import SPAN, History, parse_histories
+from sloth.analytics.node_and_pod_model import Snapshot, build_snapshot
+from sloth.analytics.parse_usage_history import SPAN, History, parse_histories
 from sloth.assistant.diagnosis.cluster_reader import Reader
 from sloth.assistant.insights.prometheus import read_prometheus_history
 from sloth.errors import ManyErrors, SlothError, UsageError
-from sloth.fleet.scope import Scope
-from sloth.fleet.threads import run_in_daemon_thread
+from sloth.fleet.request_scope import Scope
+from sloth.fleet.run_in_daemon_thread import run_in_daemon_thread
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object, Request
+from sloth.model.common_command_options import Options
 from sloth.model.money import Money, parse_money
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.model.text_formatting import format_short_list
-from sloth.runtime.spec import state_of
+from sloth.runtime.load_spec_and_state import state_of
 
 
 @dataclass(frozen=True)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from sloth.analytics.cluster_snapshot import Snapshot
+from sloth.analytics.node_and_pod_model import Snapshot
 from sloth.assistant.insights.cluster_data import RecordedCluster
 from sloth.health.addons import LABEL as ADDON
 from sloth.kube.wire import Object
+from sloth.kube.workloads.find_pod_workload import Key, format_key
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.owners import Key, format_key
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 from sloth.model.change import EditSpec, Mend, RunOperation
 from sloth.model.text_formatting import pluralize
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass
 
-from sloth.analytics.cluster_snapshot import PRICE_ANNOTATION
-from sloth.analytics.cost import Cost, Grouping, divide_cost
+from sloth.analytics.node_and_pod_model import PRICE_ANNOTATION
+from sloth.analytics.split_node_cost_among_pods import Cost, Grouping, divide_cost
 from sloth.assistant.insights.cluster_data import Evidence
 from sloth.model.text_formatting import format_short_list
 

@@ -10,11 +10,11 @@ from typing import Any, Literal
 import msgspec
 
 from sloth.analytics.capacity import Failure, Fit
-from sloth.analytics.forecast import Forecast
+from sloth.analytics.forecast_time_to_limit import Forecast
 from sloth.errors import ManyErrors, SlothError, UsageError
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import propose
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.model.change import EditSpec, Mend, RunOperation
 
 Unit = Literal["bytes", "cores", "count", "percent"]

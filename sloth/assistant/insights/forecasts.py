@@ -7,10 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from sloth.analytics.cluster_snapshot import Snapshot, read_amounts
-from sloth.analytics.forecast import HORIZON, find_daily_peaks, forecast_time_to_limit
-from sloth.analytics.usage_history import DAY, Series
-from sloth.analytics.usage_limits import (
+from sloth.analytics.eviction_and_etcd_thresholds import (
     ETCD_QUOTA,
     ETCD_QUOTA_FLAG,
     MAX_ETCD_QUOTA,
@@ -18,16 +15,19 @@ from sloth.analytics.usage_limits import (
     find_eviction_limit,
     list_eviction_thresholds,
 )
-from sloth.assistant.insights.claims import build_expansion_fix, find_claim_usage
+from sloth.analytics.forecast_time_to_limit import HORIZON, find_daily_peaks, forecast_time_to_limit
+from sloth.analytics.node_and_pod_model import Snapshot, read_amounts
+from sloth.analytics.parse_usage_history import DAY, Series
 from sloth.assistant.insights.cluster_data import Evidence, RecordedCluster, UsageHistory
 from sloth.assistant.insights.common_fixes import build_add_nodes_fix, build_rollout_fix
 from sloth.assistant.insights.findings import Chart, Outlook, Report, Unit
+from sloth.assistant.insights.pvc_usage_and_expansion import build_expansion_fix, find_claim_usage
 from sloth.assistant.insights.report_format import format_amount, format_series_name, format_time_until_full
 from sloth.kube import EVERYWHERE
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.owners import WORKLOADS, Key, format_key
-from sloth.kube.workloads.view import part, text
+from sloth.kube.workloads.find_pod_workload import WORKLOADS, Key, format_key
+from sloth.kube.workloads.typed_view_base import part, text
 from sloth.model.change import EditSpec, Mend
 from sloth.model.text_formatting import format_short_list, pluralize
 

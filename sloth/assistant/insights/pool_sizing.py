@@ -8,18 +8,18 @@ from collections.abc import Sequence
 from statistics import quantiles
 
 from sloth import registry
-from sloth.analytics.cluster_snapshot import Amounts, Node, Snapshot
-from sloth.analytics.forecast import MIN_DAYS, find_daily_peaks
+from sloth.analytics.forecast_time_to_limit import MIN_DAYS, find_daily_peaks
+from sloth.analytics.node_and_pod_model import Amounts, Node, Snapshot
+from sloth.analytics.parse_usage_history import History
 from sloth.analytics.pool_downsizing import MachineOffer, find_cheaper_machine_type, find_surplus_nodes
-from sloth.analytics.usage_history import History
 from sloth.assistant.insights.cluster_data import Evidence, RecordedCluster
 from sloth.assistant.insights.common_fixes import build_replace_node_fix, can_replace_node
 from sloth.assistant.insights.findings import Report
 from sloth.assistant.insights.report_format import format_amount
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import SlothError
 from sloth.model.change import EditSpec, Mend
-from sloth.model.cloud import Size
+from sloth.model.cloud_plugin_types import Size
 from sloth.model.money import Money, sum_by_currency
 from sloth.model.spec import PoolSpec
 
@@ -81,7 +81,7 @@ def _suggest_fewer_machines(report: Report, going: Sequence[Node], left: int, po
 def _suggest_cheaper_machines(
     report: Report, snapshot: Snapshot, recorded: RecordedCluster, pool: PoolSpec, used: Amounts
 ) -> None:
-    from sloth.runtime.price_list import price_list  # the phases are slow to import
+    from sloth.runtime.fetch_cloud_prices import price_list  # the phases are slow to import
 
     nodes = [name for name in sorted(snapshot.nodes) if snapshot.nodes[name].pool == pool.name]
     cloud, placements = registry.provider(pool.provider), {name: recorded.find_placement(name) for name in nodes}

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
-from sloth.model.cloud import Wanted
-from sloth.model.record import Record
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.cloud_plugin_types import Wanted
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.runtime.price_list import find_prices
+from sloth.runtime.fetch_cloud_prices import find_prices
 
 
 def add_list_prices(record: Record, spec: ClusterSpec) -> tuple[Record, list[str]]:

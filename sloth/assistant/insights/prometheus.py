@@ -7,12 +7,12 @@ import math
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
 
+from sloth.analytics.parse_usage_history import DAY, HOUR, SPAN, ContainerDay, History, NodeHistory, Point, Series
 from sloth.analytics.rightsizing import LAST_DAYS
-from sloth.analytics.usage_history import DAY, HOUR, SPAN, ContainerDay, History, NodeHistory, Point, Series
 from sloth.assistant.diagnosis.cluster_reader import Reader
 from sloth.errors import SlothError
 from sloth.kube.wire import Object, Request
-from sloth.kube.workloads.view import part, parts
+from sloth.kube.workloads.typed_view_base import part, parts
 
 Query = Callable[[Mapping[str, str]], Awaitable[Object]]  # the parameters of /api/v1/query_range, and its answer
 # Only where administrators put it: anybody may call a Service of their own `prometheus`.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 
-from sloth.analytics.forecast import MAX_FORECAST_DAYS, Forecast
+from sloth.analytics.forecast_time_to_limit import MAX_FORECAST_DAYS, Forecast
 from sloth.assistant.insights.cost import CostReport
 from sloth.assistant.insights.findings import Finding, Outlook, Report, Unit
 from sloth.kube.plain_table import align_columns

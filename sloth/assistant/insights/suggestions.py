@@ -6,8 +6,9 @@ import asyncio
 import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from sloth.analytics.cluster_snapshot import Pod
-from sloth.analytics.limit_ranges import LimitRanges
+from sloth.analytics.apply_limit_ranges_to_pods import LimitRanges
+from sloth.analytics.node_and_pod_model import Pod
+from sloth.analytics.parse_usage_history import DAY, ContainerDay
 from sloth.analytics.rightsizing import (
     MIB,
     MIN_DAYS,
@@ -19,15 +20,14 @@ from sloth.analytics.rightsizing import (
     recommend_autoscaler,
     recommend_requests,
 )
-from sloth.analytics.usage_history import DAY, ContainerDay
 from sloth.assistant.insights.cluster_data import Evidence
 from sloth.assistant.insights.common_fixes import can_edit_workload
 from sloth.assistant.insights.findings import Report
 from sloth.assistant.insights.pool_sizing import suggest_pool_savings
 from sloth.kube.wire import Object
-from sloth.kube.workloads.owners import WORKLOADS, Key, build_object_key, format_key
+from sloth.kube.workloads.find_pod_workload import WORKLOADS, Key, build_object_key, format_key
 from sloth.kube.workloads.pod_resources import list_long_running_containers
-from sloth.kube.workloads.view import Map, part, parts
+from sloth.kube.workloads.typed_view_base import Map, part, parts
 from sloth.model.change import ApplyManifests, Mend, PatchObject
 from sloth.model.text_formatting import pluralize
 

@@ -8,19 +8,19 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from sloth.assistant.answer import Answer
+from sloth.assistant.answer_type import Answer
 from sloth.assistant.intents.object_questions import build_table_answer, find_kind
-from sloth.assistant.intents.question import NotUnderstoodError, Question
+from sloth.assistant.intents.question_context import NotUnderstoodError, Question
 from sloth.errors import UsageError
-from sloth.fleet.threads import run_in_daemon_thread
+from sloth.fleet.run_in_daemon_thread import run_in_daemon_thread
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
 from sloth.kube.wire import Object
-from sloth.kube.workloads import usage
-from sloth.kube.workloads.missing_metrics import explain_missing_metrics
+from sloth.kube.workloads import cpu_memory_usage_tables
+from sloth.kube.workloads.explain_missing_metrics import explain_missing_metrics
 from sloth.kube.workloads.times import format_duration
-from sloth.model.options import Options, Outcome
-from sloth.model.user import User
-from sloth.runtime.restart import restart_after_catch_up
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.user_interaction import User
+from sloth.runtime.rerun_after_state_update import restart_after_catch_up
 
 _MAX_TOP_PODS = 15  # pods
 _VERBS = {"read": "get", "see": "get", "view": "get", "access": "get", "remove": "delete", "exec": "create"}
@@ -42,14 +42,18 @@ async def show_resource_usage(question: Question) -> Answer:
         if isinstance(error, ApiError) and error.status not in (404, 503):
             raise
         raise await client.run(explain_missing_metrics(error.summary, 'sloth ask "install metrics-server"')) from None
-    found = usage.node_usage(measured, await client.list("nodes")) if of_nodes else usage.pod_usage(measured, containers=False)
+    found = (
+        cpu_memory_usage_tables.node_usage(measured, await client.list("nodes"))
+        if of_nodes
+        else cpu_memory_usage_tables.pod_usage(measured, containers=False)
+    )
     if target and target.kind != "namespaces":
         found = [each for each in found if f"{each.name}-".startswith(f"{target.name}-")]
-    found = usage.sort_usage(found, "cpu" if by == "cpu" else "memory")
+    found = cpu_memory_usage_tables.sort_usage(found, "cpu" if by == "cpu" else "memory")
     heads, *rows = (
-        usage.node_rows(found)
+        cpu_memory_usage_tables.node_rows(found)
         if of_nodes
-        else usage.pod_rows(found[:_MAX_TOP_PODS], namespaces=True, containers=False, total=False)
+        else cpu_memory_usage_tables.pod_rows(found[:_MAX_TOP_PODS], namespaces=True, containers=False, total=False)
     )
     return build_table_answer("usage", heads, rows, "Nothing has been measured yet.")
 
@@ -156,12 +160,12 @@ async def show_backups(question: Question) -> Answer:
 
 
 async def show_drift(question: Question) -> Answer:
-    from sloth.assistant.drift import find_drift
+    from sloth.assistant.answer_drift_question import find_drift
 
     return await find_drift(question.scope)
 
 
 async def show_security_scan(question: Question) -> Answer:
-    from sloth.assistant.scan import build_scan_answer
+    from sloth.assistant.run_security_scan import build_scan_answer
 
     return await build_scan_answer(question.scope)

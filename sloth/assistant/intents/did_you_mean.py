@@ -7,11 +7,11 @@ import shlex
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from sloth.assistant.english.grammar import MAX_SENTENCE_LENGTH, find_similar_examples, parse_sentence
+from sloth.assistant.english.all_rules_and_examples import EXAMPLES, RULES
+from sloth.assistant.english.match_sentence_to_rules import MAX_SENTENCE_LENGTH, find_similar_examples, parse_sentence
 from sloth.assistant.english.normalization import normalize_sentence, split_clauses
-from sloth.assistant.english.rules import EXAMPLES, RULES
-from sloth.assistant.intents.mentions import Mentions
-from sloth.assistant.intents.question import WITH_LOGS, WORKLOADS
+from sloth.assistant.intents.find_mentioned_objects import Mentions
+from sloth.assistant.intents.question_context import WITH_LOGS, WORKLOADS
 from sloth.assistant.object_lookup import Target
 from sloth.errors import UsageError
 from sloth.model.redaction import is_secret_value

@@ -9,20 +9,20 @@ from dataclasses import replace
 from functools import partial
 
 from sloth.assistant import cluster_queries
-from sloth.assistant.answer import Answer
-from sloth.assistant.diagnosis import explain as explaining
+from sloth.assistant.answer_type import Answer
+from sloth.assistant.diagnosis import run_diagnosis as explaining
+from sloth.assistant.english.all_rules_and_examples import EXAMPLES
 from sloth.assistant.english.normalization import normalize_sentence
-from sloth.assistant.english.rules import EXAMPLES
-from sloth.assistant.intents.question import WITH_LOGS, NotUnderstoodError, Question
-from sloth.assistant.intents.workloads import find_workload, list_containers
+from sloth.assistant.intents.propose_workload_changes import find_workload, list_containers
+from sloth.assistant.intents.question_context import WITH_LOGS, NotUnderstoodError, Question
 from sloth.assistant.log_search import MOST_LINES, LogSearch, search_logs
 from sloth.errors import SlothError, UsageError
 from sloth.fleet.plans.store import PlanStore
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube import EVERYWHERE, Resource
-from sloth.kube.api import Select, format_label_selector
 from sloth.kube.plain_table import align_columns, format_cell
 from sloth.kube.resource import format_object_key
+from sloth.kube.selectors_patches_and_pages import Select, format_label_selector
 from sloth.kube.workloads.object_health import summarize_state
 
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400, "t": 86400, "y": 2 * 86400}  # also today, yesterday

@@ -6,7 +6,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from sloth.assistant.model.reply import Message
+from sloth.assistant.model.assemble_streamed_reply import Message
 
 _BYTES_PER_TOKEN = 3  # prose has 4 or more; names of pods and YAML have fewer
 LARGEST_RESULT = 20_000  # characters

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from sloth.assistant.answer import Answer
+from sloth.assistant.answer_type import Answer
 from sloth.assistant.diagnosis.rbac import Permission, review_permission
 from sloth.errors import UsageError
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube.plain_table import format_cell
 
 

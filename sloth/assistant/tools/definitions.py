@@ -12,23 +12,23 @@ from typing import TYPE_CHECKING, Annotated, Literal
 from msgspec import Meta
 
 from sloth.assistant import cluster_queries, insights
-from sloth.assistant.answer import Answer
-from sloth.assistant.applications import describe_applications, list_applications
-from sloth.assistant.diagnosis.explain import diagnose_target
-from sloth.assistant.drift import find_drift
-from sloth.assistant.english.grammar import Request
+from sloth.assistant.answer_drift_question import find_drift
+from sloth.assistant.answer_type import Answer
+from sloth.assistant.describe_applications import describe_applications, list_applications
+from sloth.assistant.diagnosis.run_diagnosis import diagnose_target
+from sloth.assistant.english.match_sentence_to_rules import Request
 from sloth.assistant.intents.cluster_questions import list_permitted_subjects, show_resource_usage
-from sloth.assistant.intents.insights import show_changes
-from sloth.assistant.intents.question import WITH_LOGS, Question
+from sloth.assistant.intents.history_and_forecast_questions import show_changes
+from sloth.assistant.intents.question_context import WITH_LOGS, Question
 from sloth.assistant.log_search import LogSearch, parse_seconds_ago, search_logs
 from sloth.assistant.object_lookup import Target, find_target
-from sloth.assistant.scan import build_scan_answer
+from sloth.assistant.run_security_scan import build_scan_answer
 from sloth.assistant.tools.account_permissions import check_account_permission
-from sloth.assistant.tools.patches import read_patch
+from sloth.assistant.tools.parse_proposed_patch import read_patch
 from sloth.assistant.tools.probing import probe
-from sloth.assistant.tools.tool import Tool, ToolContext
+from sloth.assistant.tools.wrap_function_as_tool import Tool, ToolContext
 from sloth.errors import UsageError
-from sloth.fleet.plans.operations import OPERATIONS
+from sloth.fleet.plans.allowed_operations import OPERATIONS
 from sloth.fleet.plans.propose import propose
 from sloth.kube import EVERYWHERE
 from sloth.model.change import ApplyManifests, Change, DeleteObject, EditSpec, Mend, PatchObject, RunOperation

@@ -7,21 +7,25 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
-from sloth.assistant.answer import Answer
+from sloth.assistant.answer_type import Answer
 from sloth.assistant.diagnosis.cluster_reader import Reader
-from sloth.assistant.diagnosis.pod_case import WORKLOADS
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import WORKLOADS
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.assistant.object_lookup import find_target
-from sloth.assistant.probing.journal import Unit, read_journal
-from sloth.assistant.probing.kubelet import probe_kubelet
+from sloth.assistant.probing.check_kubelet_reachable import probe_kubelet
+from sloth.assistant.probing.in_container_network_probes import (
+    list_listening_sockets,
+    probe_service_connection,
+    probe_service_dns,
+)
 from sloth.assistant.probing.outcome import build_probe_error
-from sloth.assistant.probing.pods import list_listening_sockets, probe_service_connection, probe_service_dns
-from sloth.assistant.tools.tool import ToolContext
+from sloth.assistant.probing.read_node_journal import Unit, read_journal
+from sloth.assistant.tools.wrap_function_as_tool import ToolContext
 from sloth.errors import UsageError
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.health.logs.error_lines import group_errors
 from sloth.kube.wire import Object
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 from sloth.model.text_formatting import make_printable
 
 _MOST_ERRORS, _LAST_LINES = 10, 20

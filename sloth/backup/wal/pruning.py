@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from sloth.backup.certificate import compute_fingerprint
 from sloth.backup.integrity import Row, StoredVolumeBackup, list_intact_volume_backups
 from sloth.backup.location import BackupLocation
+from sloth.backup.read_key_certificate import compute_fingerprint
 from sloth.backup.retention import DAY, HOUR, WEEK
 from sloth.backup.state_entries import get_keyring
-from sloth.backup.wal.batches import Batch, list_archives, list_batches, read_chain
-from sloth.model.record import Record
-from sloth.model.volume import VolumeCopy
+from sloth.backup.wal.read_archive_batches import Batch, list_archives, list_batches, read_chain
+from sloth.model.local_volume_types import VolumeCopy
+from sloth.model.saved_cluster_state import Record
 
 RECOVERY_WINDOW = 7 * DAY  # an older backup restores only the time at which it was taken
 _DELETERS = 8

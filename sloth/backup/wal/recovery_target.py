@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import takewhile
 
-from sloth.backup.certificate import compute_fingerprint
 from sloth.backup.integrity import StoredVolumeBackup
 from sloth.backup.location import BackupLocation
+from sloth.backup.read_key_certificate import compute_fingerprint
 from sloth.backup.state_entries import Keys
-from sloth.backup.wal.batches import SEGMENT_BYTES, Batch, Chain, read_chain
+from sloth.backup.wal.read_archive_batches import SEGMENT_BYTES, Batch, Chain, read_chain
 from sloth.errors import UsageError
 from sloth.model.text_formatting import format_timestamp
 

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from sloth.cli.command_line import split_at_double_dash
-from sloth.model.options import YAML_SUFFIXES, Options, Outcome
-from sloth.runtime.command import ClusterCommand, subcommand
-from sloth.runtime.destructive_commands import run_destructive
+from sloth.cli.find_command_in_arguments import split_at_double_dash
+from sloth.model.common_command_options import YAML_SUFFIXES, Options, Outcome
+from sloth.runtime.cli_command import ClusterCommand, subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
 from sloth.runtime.duration_option import DurationOption
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes
 
 if TYPE_CHECKING:
-    from sloth.cli.app.kubeconfig_access import Access
+    from sloth.cli.app.find_app_from_kubeconfig import Access
 
 _YEAR = 365 * 86400.0
 Name = Annotated[str, typer.Argument(metavar="[NAME]", help="The application. Default: the only one.", show_default=False)]
@@ -102,14 +102,14 @@ def _register_version_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Deploy an image: migration, site, workers and jobs. It is kept until you edit `image` in the spec."""
-        from sloth.cli.app.kubeconfig_access import find_kube_target
+        from sloth.cli.app.find_app_from_kubeconfig import find_kube_target
 
         if target := find_kube_target(options, _build_access_options(kubeconfig, context, namespace)):
             from sloth.cli.app.kubeconfig_deploy import deploy_image
 
             work = partial(deploy_image, target=target, name=name, image=image, lose_volumes=lose_volumes)
         else:
-            from sloth.operations.addons.app_actions import deploy_app
+            from sloth.operations.addons.app_deploy_and_rollback import deploy_app
 
             work = partial(deploy_app, name=name, image=image, yes=yes, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)
@@ -129,7 +129,7 @@ def _register_version_commands(group: typer.Typer) -> None:
         namespace: Namespace = "",
     ) -> Outcome:
         """Take site, workers and jobs back to the previous deploy. No migration is undone."""
-        from sloth.cli.app.kubeconfig_access import find_kube_target
+        from sloth.cli.app.find_app_from_kubeconfig import find_kube_target
 
         if target := find_kube_target(options, _build_access_options(kubeconfig, context, namespace)):
             from sloth.cli.app.kubeconfig_deploy import roll_back_image
@@ -139,7 +139,7 @@ def _register_version_commands(group: typer.Typer) -> None:
                 roll_back_image, target=target, name=name, yes=yes, lose_volumes=lose_volumes, needs_history=needs_history
             )
         else:
-            from sloth.operations.addons.app_actions import roll_back_app
+            from sloth.operations.addons.app_deploy_and_rollback import roll_back_app
 
             work = partial(roll_back_app, name=name, to=to, yes=yes, lose_volumes=lose_volumes, secrets=secrets)
         return run_destructive(options, work, dry_run=dry_run)
@@ -208,7 +208,7 @@ def _register_credential_commands(group: typer.Typer) -> None:
     @subcommand(group, "grant")
     def grant(options: Options, name: Name = "", *, user: Holder, ttl: Lifetime = None) -> Outcome:
         """Print a kubeconfig with which a pipeline or a developer can operate only this application's namespace."""
-        from sloth.cli.app.credentials import grant_access
+        from sloth.cli.app.grant_and_revoke_kubeconfig import grant_access
 
         return grant_access(options, name, user, _YEAR if ttl is None else ttl)
 
@@ -217,13 +217,13 @@ def _register_credential_commands(group: typer.Typer) -> None:
         options: Options, name: Annotated[str, typer.Argument(metavar="NAME", help="The application.")], *, user: Holder
     ) -> Outcome:
         """Invalidate the kubeconfigs that `sloth app grant` has issued to a pipeline or a developer."""
-        from sloth.cli.app.credentials import revoke_access
+        from sloth.cli.app.grant_and_revoke_kubeconfig import revoke_access
 
         return revoke_access(options, name, user)
 
 
 def _build_access_options(kubeconfig: Path | None, context: str, namespace: str) -> Access:
-    from sloth.cli.app.kubeconfig_access import Access
+    from sloth.cli.app.find_app_from_kubeconfig import Access
 
     return Access(kubeconfig, context, namespace)
 

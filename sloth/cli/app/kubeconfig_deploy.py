@@ -14,28 +14,28 @@ from typing import TYPE_CHECKING
 from sloth.addon_manager.data_loss_consent import build_data_loss_error, describe_losses, select_losses_needing_consent
 from sloth.addon_manager.definition import parse_image_version
 from sloth.applications.application import Application
-from sloth.applications.deploy_journal import lock_application
-from sloth.applications.deploy_losses import inspect_running_image, list_restart_losses, refuse_lossy_restart
+from sloth.applications.deploy_lock_and_history_store import lock_application
+from sloth.applications.deployed_revision_configmap import read_marker
+from sloth.applications.find_workloads_and_pods import list_application_objects
 from sloth.applications.image_deploy import ImageChange, begin_image_change
-from sloth.applications.pods import list_application_objects
-from sloth.applications.revision_marker import read_marker
+from sloth.applications.predict_downtime_and_data_loss import inspect_running_image, list_restart_losses, refuse_lossy_restart
 from sloth.applications.version_switch import Switch
-from sloth.cli.app.kubeconfig_access import Access, choose_deployed_app, list_deployed_apps
+from sloth.cli.app.find_app_from_kubeconfig import Access, choose_deployed_app, list_deployed_apps
 from sloth.cli.app.logs_and_exec import find_app
-from sloth.cli.kube.target import KubeTarget
-from sloth.engine.stop import Stop
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import UsageError
 from sloth.kube.response_cache import cache_reads, read_ahead
 from sloth.kube.retry import retry_through_outages
-from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.options import Options, Outcome
-from sloth.model.waiver import Waiver
-from sloth.operations.addons.deploy_arguments import refuse_bare_tag, report_deploy, split_name_and_image
-from sloth.runtime.api_transport import CheckBeforeRequest
-from sloth.runtime.audit import WriteLog
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.overridable_refusal import Waiver
+from sloth.model.shared_cli_flag_names import ALLOW_DATA_LOSS
+from sloth.operations.addons.app_deploy_arguments_and_result import refuse_bare_tag, report_deploy, split_name_and_image
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.waivers import ask_waiver
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.kube_transport_for_phases import CheckBeforeRequest
+from sloth.runtime.prompt_for_override_flags import ask_waiver
+from sloth.runtime.write_audit_log import WriteLog
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -10,14 +10,14 @@ from rich.table import Table
 from rich.text import Text
 
 from sloth.applications.application import Application, list_applications
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import make_printable
-from sloth.operations.addons.app_actions import find_cluster
-from sloth.operations.addons.target_cluster import load_spec_and_record
+from sloth.operations.addons.app_deploy_and_rollback import find_cluster
+from sloth.operations.addons.load_cluster_spec_and_state import load_spec_and_record
 from sloth.operations.health.actions import check_cluster
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.severity import print_next_step, print_top_hints
+from sloth.terminal.print_severity_and_hints import print_next_step, print_top_hints
 
 _HEALTHY, _NOT_DEPLOYED, _UNKNOWN = "healthy", "not deployed", "unknown"
 Row = dict[str, Any]

@@ -10,19 +10,19 @@ from datetime import datetime
 import msgspec
 
 from sloth.addon_manager.definition import APP
-from sloth.addon_manager.source import Object
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.applications.application import Application, list_applications
-from sloth.applications.deploy_journal import read_journal
-from sloth.applications.pods import CONTAINER
+from sloth.applications.deploy_lock_and_history_store import read_journal
+from sloth.applications.find_workloads_and_pods import CONTAINER
 from sloth.applications.postgres import find_primary
 from sloth.applications.render import COMPONENT, build_pod_selector
-from sloth.cli.app.kubeconfig_access import NO_ACCESS, Access, choose_deployed_app, find_kube_target, list_deployed_apps
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.app.find_app_from_kubeconfig import NO_ACCESS, Access, choose_deployed_app, find_kube_target, list_deployed_apps
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
 from sloth.cli.kube.verbs.exec import run_process
 from sloth.cli.kube.verbs.logs import LogSelection, print_logs
 from sloth.errors import UsageError
 from sloth.kube.workloads.log_lines import LogOptions
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import format_age
 
 
@@ -38,7 +38,10 @@ def find_app(
     if target:
         apps, installed = list_deployed_apps(target, name), None
     else:
-        from sloth.operations.addons.app_actions import choose_application, find_cluster  # a credential needs no engine
+        from sloth.operations.addons.app_deploy_and_rollback import (
+            choose_application,
+            find_cluster,
+        )  # a credential needs no engine
 
         loaded, record = find_cluster(options)
         apps, installed = list_applications(loaded.spec), record.addons if record else {}

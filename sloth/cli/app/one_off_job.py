@@ -12,25 +12,25 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from sloth.addon_manager.manifest_source_protocols import Object
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.source import Object
 from sloth.applications.application import Application
-from sloth.applications.pods import CONTAINER, get_container, pin_to_volume_node
+from sloth.applications.await_and_diagnose_rollout import STUCK_SECONDS, diagnose_pod
+from sloth.applications.deployed_revision_configmap import read_configuration, read_marker
+from sloth.applications.find_workloads_and_pods import CONTAINER, get_container, pin_to_volume_node
+from sloth.applications.make_jobs_wait_for_services import add_wait_container
 from sloth.applications.render import COMPONENT
-from sloth.applications.revision_marker import read_configuration, read_marker
-from sloth.applications.rollout import STUCK_SECONDS, diagnose_pod
-from sloth.applications.service_wait import add_wait_container
 from sloth.applications.variable_resolution import escape_for_pod_spec
-from sloth.cli.app.kubeconfig_access import NO_ACCESS, Access
+from sloth.cli.app.find_app_from_kubeconfig import NO_ACCESS, Access
 from sloth.cli.app.logs_and_exec import find_app, is_interactive
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
 from sloth.cli.kube.verbs.exec import forward_stdin, run_process
 from sloth.cli.kube.verbs.logs import LogSelection, print_logs
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube.wire import SILENCE
 from sloth.kube.workloads.log_lines import LogOptions
-from sloth.model.autoscaling import forbid_eviction
-from sloth.model.options import Options, Outcome
+from sloth.model.autoscaler_server_placement import forbid_eviction
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.timeout_factor import stretched
 
 if TYPE_CHECKING:

@@ -12,13 +12,13 @@ from itertools import chain
 
 from sloth.applications.application import Application
 from sloth.applications.command_splitting import convert_for_app_run
-from sloth.applications.dump_import import DumpLoader, build_dump_error, detect_format
+from sloth.applications.import_postgres_dump import DumpLoader, build_dump_error, detect_format
 from sloth.applications.postgres import CONTAINER, Primary, find_primary
-from sloth.cli.app.kubeconfig_access import NO_ACCESS, Access
+from sloth.cli.app.find_app_from_kubeconfig import NO_ACCESS, Access
 from sloth.cli.app.logs_and_exec import find_app, run_attached
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 
 _BLOCK = 1 << 16
 _COMPRESSION_MAGIC = {b"\x28\xb5": "zstd", b"\x04\x22": "lz4", b"\xfd7": "xz", b"BZ": "bzip2"}

@@ -10,18 +10,18 @@ from typing import Any
 
 import msgspec
 
-from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.error_hints import add_cluster_to_hints, suggest_real_kubectl
+from sloth.cli.kube.add_cluster_to_error_hints import add_cluster_to_hints, suggest_real_kubectl
+from sloth.cli.kube.cluster_and_user_options import Clusters, Common, KubeTarget
+from sloth.cli.kube.declare_subcommands import VERBS
 from sloth.cli.kube.help import format_subcommand_help, handle_missing_subcommand
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.subcommand_lookup import find
-from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.secret import MASK
-from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets
-from sloth.runtime.run_command import execute
-from sloth.runtime.terminal_user import say, with_terminal_user
+from sloth.runtime.execute_and_print_outcome import execute
+from sloth.runtime.refuse_empty_option_values import TARGET_OPTIONS, refuse_empty_targets
+from sloth.runtime.terminal_prompts_and_progress import say, with_terminal_user
 
 SECRET_OPTIONS = ("--token", "--password", "--docker-password", "--from-literal", "--helm-set")  # whatever their values are
 _READING_VERBS = frozenset({
@@ -40,7 +40,7 @@ def run(words: Sequence[str]) -> int:
         parser = Parser(VERBS[name])
         values = parser.read(rest, say)
     except UsageError as error:
-        from sloth.runtime.error_report import report_error
+        from sloth.runtime.show_errors import report_error
 
         suggest_real_kubectl(error, words)
         return report_error(error, Options(no_color="--no-color" in words))
@@ -66,7 +66,7 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words:
     _refuse_empty_target(parser, target)
     if target.options.env:
         from sloth.runtime.fetch_state import fetch_main_record
-        from sloth.runtime.overlays import refuse_other_cluster
+        from sloth.runtime.spec_overlay_checks import refuse_other_cluster
 
         fetch_main_record(target.options)
         if target.options.cluster:
@@ -75,8 +75,8 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words:
         given = parser.bound(verb.function, values)  # here, where a wrong value is reported as every other failure
         if not verb.many or {"--clusters", "--all-clusters"}.isdisjoint(values):
             return verb.function(target, **given)
-        from sloth.cli.kube.cluster_names import resolve_cluster_names
         from sloth.cli.kube.multi_cluster import run_in_clusters
+        from sloth.cli.kube.resolve_clusters_option import resolve_cluster_names
 
         names = resolve_cluster_names(target, Clusters(**parser.bound(Clusters, values)))
         return run_in_clusters(target, names, lambda each: verb.function(each, **given))
@@ -110,7 +110,7 @@ def _redact_command_line(words: Sequence[str]) -> str:
 
 
 def _fail_on_warnings(target: KubeTarget, work: Callable[[], Outcome]) -> Outcome:
-    from sloth.cli.kube.printing import with_errors
+    from sloth.cli.kube.report_changed_objects import with_errors
 
     outcome, warnings = work(), sorted(target.once.warnings)
     if not warnings or outcome.exit:

@@ -6,7 +6,7 @@ import math
 import re
 from argparse import ArgumentTypeError
 
-from sloth.cli.kube.arguments import Option
+from sloth.cli.kube.declare_subcommands import Option
 from sloth.model.durations import parse_duration
 
 WEEK = 7 * 86400.0

@@ -8,7 +8,7 @@ import math
 import re
 from typing import TYPE_CHECKING
 
-from sloth.cli.kube.printing import Results
+from sloth.cli.kube.report_changed_objects import Results
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import parse_quantity

@@ -6,9 +6,9 @@ import sys
 
 from sloth.errors import SlothError
 from sloth.kube.client import Client
-from sloth.model.options import Options
-from sloth.runtime.error_report import report_error
-from sloth.runtime.programs.kubectl_helm import find_program
+from sloth.model.common_command_options import Options
+from sloth.runtime.programs.find_kubectl_and_helm import find_program
+from sloth.runtime.show_errors import report_error
 
 
 def main(kubeconfig: str, name: str, *arguments: str) -> None:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from sloth.cli.kube.cluster_names import resolve_cluster_names, with_cluster
-from sloth.cli.kube.get_query import Answer, Question, query_cluster, render_objects
+from sloth.cli.kube.choose_output_renderer import TABLES, choose_renderer
+from sloth.cli.kube.cluster_and_user_options import Clusters, KubeTarget
+from sloth.cli.kube.get_in_one_cluster import Answer, Question, query_cluster, render_objects
 from sloth.cli.kube.multi_cluster import align_row, with_cluster_annotation
-from sloth.cli.kube.output import TABLES, choose_renderer
-from sloth.cli.kube.target import Clusters, KubeTarget
+from sloth.cli.kube.resolve_clusters_option import resolve_cluster_names, with_cluster
 from sloth.errors import ManyErrors, SlothError, flat, raise_all
 from sloth.kube.plain_table import align_columns
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 MAX_PARALLEL_CLUSTERS = 16  # clusters at once
 

@@ -6,7 +6,7 @@ import argparse
 import sys
 from collections.abc import Sequence
 
-from sloth.cli.kube.arguments import GROUPS, HELP, VERBS, Argument, Parameter
+from sloth.cli.kube.declare_subcommands import GROUPS, HELP, VERBS, Argument, Parameter
 from sloth.cli.kube.kubectl_differences import VERBS as ELSEWHERE
 from sloth.cli.kube.kubectl_differences import move_subcommand_first
 from sloth.cli.kube.parser import Parser

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 
 import msgspec
 
-from sloth.cli.kube.arguments import Option, OptionGroup
+from sloth.cli.kube.declare_subcommands import Option, OptionGroup
 from sloth.errors import KubernetesError, UsageError
 
 if TYPE_CHECKING:
-    from sloth.cli.kube.target import KubeTarget
-    from sloth.kube.applying.manifests import Manifest
-    from sloth.manifests.sources import Sources
+    from sloth.cli.kube.cluster_and_user_options import KubeTarget
+    from sloth.kube.applying.parse_manifests import Manifest
+    from sloth.manifests.read_apply_sources import Sources
 
 T = TypeVar("T")
 _MANY = list[str] | None
@@ -45,8 +45,8 @@ class ManifestOptions(msgspec.Struct, OptionGroup, frozen=True):
         return target.shared("sources", lambda: self._sources(target.namespace, set_name))
 
     def _sources(self, namespace: str, set_name: str) -> Sources:
-        from sloth.manifests.renderers import Chart
-        from sloth.manifests.sources import Sources
+        from sloth.manifests.read_apply_sources import Sources
+        from sloth.manifests.render_kustomize_and_helm import Chart
 
         if not self.chart and (self.release or self.version or self.values or self.settings):
             raise UsageError("kube/target", "the options --helm-... need a chart", hint="add --helm CHART")
@@ -65,7 +65,7 @@ def read_manifests(
     Charts are rendered for each cluster, because a chart depends on the cluster's version, kinds and objects. Charts may use
     other namespaces.
     """
-    from sloth.kube.applying.manifests import parse_manifests
+    from sloth.kube.applying.parse_manifests import parse_manifests
 
     if not all((*sources.files, *sources.kustomize)):  # an unset variable in a script must not mean the current folder
         raise UsageError("kube/no-file", "the name of a file or directory is empty", hint="--filename FILE")
@@ -76,7 +76,7 @@ def read_manifests(
         _check_namespace(target, found)
     if not sources.charts:
         return found
-    from sloth.manifests.sources import Sources
+    from sloth.manifests.read_apply_sources import Sources
 
     with target.client() as client:
         rendered = Sources(charts=[replace(chart, client=client, warn=target.say) for chart in sources.charts]).read()

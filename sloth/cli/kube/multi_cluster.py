@@ -13,13 +13,13 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from sloth.cli.kube.cluster_names import with_cluster
-from sloth.cli.kube.error_hints import add_cluster_to_hints
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.add_cluster_to_error_hints import add_cluster_to_hints
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.resolve_clusters_option import with_cluster
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.kube.plain_table import align_columns
 from sloth.kube.wire import Object
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 
 MAX_PARALLEL_CLUSTERS = 16  # clusters at once
 CLUSTER_ANNOTATION = "sloth.dev/cluster"  # annotation of whole objects: the cluster that they are from

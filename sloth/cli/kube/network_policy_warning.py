@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from sloth.cli.kube.target import KubeTarget
-    from sloth.kube.applying.plan import Plan
+    from sloth.cli.kube.cluster_and_user_options import KubeTarget
+    from sloth.kube.applying.plan_types import Plan
 
 
 def warn_unenforced_policies(target: KubeTarget, plan: Plan) -> None:
@@ -14,7 +14,7 @@ def warn_unenforced_policies(target: KubeTarget, plan: Plan) -> None:
     new = any(each.action == "create" and each.entry.kind == "NetworkPolicy" for each in plan.changes)
     if not new or not target.is_managed_by_sloth():
         return
-    from sloth.runtime.network_policies import explain_unenforced
+    from sloth.runtime.check_network_policy_enforced import explain_unenforced
 
     if text := explain_unenforced(target.options):
         target.say(text)

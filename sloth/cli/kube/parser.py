@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any, Literal, NoReturn, get_args, get_origin
 
 from sloth.cli.kube import kubectl_differences
-from sloth.cli.kube.arguments import GROUPS, HELP, Argument, Option, Parameter, Parameters, Verb, list_cli_parameters
+from sloth.cli.kube.cluster_and_user_options import Clusters, Common, KubeTarget
+from sloth.cli.kube.declare_subcommands import GROUPS, HELP, Argument, Option, Parameter, Parameters, Verb, list_cli_parameters
 from sloth.cli.kube.kubectl_differences import ALWAYS_OFF, ALWAYS_ON, IGNORED_FLAGS, IGNORED_VALUE_OPTIONS, LONG_NAMES, MISSING
-from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import UsageError
 
 # strconv.ParseBool

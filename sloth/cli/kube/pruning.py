@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from sloth.kube.applying.apply_set_members import has_keep_annotation
 from sloth.kube.applying.data_loss_consent import add_losses
 from sloth.kube.applying.field_takeover import list_manager_entries
-from sloth.kube.applying.inventory import has_keep_annotation
-from sloth.kube.applying.plan import Change, Plan, build_inventory_entry
+from sloth.kube.applying.plan_types import Change, Plan, build_inventory_entry
 from sloth.kube.resource import Resource
-from sloth.kube.well_known import KINDS_WITH_CONTENT, LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import KINDS_WITH_CONTENT, LAST_APPLIED
 from sloth.kube.wire import Object
 
 if TYPE_CHECKING:

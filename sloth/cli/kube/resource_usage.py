@@ -5,8 +5,8 @@ from __future__ import annotations
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import Object
-from sloth.kube.workloads.missing_metrics import explain_missing_metrics
-from sloth.kube.workloads.usage import Usage, node_usage, pod_usage
+from sloth.kube.workloads.cpu_memory_usage_tables import Usage, node_usage, pod_usage
+from sloth.kube.workloads.explain_missing_metrics import explain_missing_metrics
 
 
 def read_node_usage(client: Client, labels: str = "", *, capacity: bool = False) -> list[Usage]:

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from importlib import import_module
 
 from sloth.cli.kube import verbs
-from sloth.cli.kube.arguments import GROUPS, VERBS
+from sloth.cli.kube.declare_subcommands import GROUPS, VERBS
 from sloth.cli.kube.kubectl_differences import SHORT, move_subcommand_first
 
 

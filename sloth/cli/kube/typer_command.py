@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 def list_completions(words: Sequence[str], incomplete: str) -> list[tuple[str, str]]:
     """Return the subcommands or options that can come next on the command line, each with its help text."""
-    from sloth.cli.kube.arguments import VERBS
+    from sloth.cli.kube.declare_subcommands import VERBS
     from sloth.cli.kube.parser import Parser
     from sloth.cli.kube.subcommand_lookup import find, load_subcommand_modules
 

@@ -8,21 +8,21 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from sloth.cli.kube.choose_output_renderer import TABLES, choose_renderer, is_verbatim_format, parse_custom_columns
+from sloth.cli.kube.cluster_and_user_options import Clusters, KubeTarget
 from sloth.cli.kube.formats import custom_columns
 from sloth.cli.kube.formats.json_yaml import without_managed_fields
 from sloth.cli.kube.formats.table_watch import TableWatch
-from sloth.cli.kube.get_query import Part, Question, format_resource_kind, resolve_query_targets, sort_table_pages
-from sloth.cli.kube.output import TABLES, choose_renderer, is_verbatim_format, parse_custom_columns
-from sloth.cli.kube.printing import Results
-from sloth.cli.kube.target import Clusters, KubeTarget
+from sloth.cli.kube.get_in_one_cluster import Part, Question, format_resource_kind, resolve_query_targets, sort_table_pages
+from sloth.cli.kube.report_changed_objects import Results
 from sloth.errors import SlothError, UsageError, raise_all
 from sloth.kube import Client
-from sloth.kube.api import Select
 from sloth.kube.plain_table import MIN_COLUMN_WIDTH, format_cell
+from sloth.kube.selectors_patches_and_pages import Select
 from sloth.kube.threads import alarm
 from sloth.kube.watch import Deadline, Event, Follow, Relist, Watch
 from sloth.kube.wire import JSON, SILENCE, TABLE, Object, Pause
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 TARGET_CLUSTER_ONLY = Clusters()  # none but the one that the target means
 
@@ -46,8 +46,8 @@ def watch_objects(
     stop = stop or threading.Event()
     out = Printer(question, words=words, clusters=clusters != TARGET_CLUSTER_ONLY)
     if clusters != TARGET_CLUSTER_ONLY:
-        from sloth.cli.kube.cluster_names import resolve_cluster_names
         from sloth.cli.kube.multi_cluster import run_in_clusters
+        from sloth.cli.kube.resolve_clusters_option import resolve_cluster_names
 
         names = resolve_cluster_names(target, clusters)
         return run_in_clusters(target, names, lambda each: _watch_cluster(each, question, out, only=only, stop=stop))

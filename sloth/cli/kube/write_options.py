@@ -8,16 +8,16 @@ from collections.abc import Callable, Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-from sloth.cli.kube.arguments import Option
-from sloth.cli.kube.printing import Printing, Results
-from sloth.cli.kube.selection import Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option
+from sloth.cli.kube.report_changed_objects import Printing, Results
+from sloth.cli.kube.select_objects import Selection
 from sloth.errors import UsageError
 from sloth.kube.faults import ApiError
 from sloth.kube.merge_patch import apply_merge_patch, create_merge_patch
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes
 
 Name = Annotated[
     str | None,
@@ -35,7 +35,7 @@ def register(app: typer.Typer) -> None:
         allow_data_loss: AllowDataLoss = False,
     ) -> Outcome:
         """Remove a colleague's SSH key, and replace the cluster's keys. Repeat the command to continue it."""
-        from sloth.cli.offboard.action import offboard
+        from sloth.cli.offboard.run_colleague_removal import offboard
 
         work = partial(offboard, name=name, yes=yes and not dry_run)
         return run_destructive(options, work, dry_run=dry_run, accepted=allow_data_loss)

@@ -7,15 +7,15 @@ from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Literal
 
-from sloth.backup.volumes import list_kept_volumes
+from sloth.backup.query_node_volumes import list_kept_volumes
 from sloth.cluster.change.pending import with_plan, with_successors
 from sloth.cluster.change.request import Request
 from sloth.model.pending_change import PendingChange
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.phases.nodes.leave_check import mark_leaving
-from sloth.phases.plan import is_node_in_spec, list_leaving_nodes, plan_node_changes, with_removal_order
+from sloth.phases.plan_node_changes import is_node_in_spec, list_leaving_nodes, plan_node_changes, with_removal_order
 
 # `converge`: make the nodes match the spec, with new nodes joining before old nodes leave.
 # `take-out`: remove nodes so that new machines can reuse their names.

@@ -7,27 +7,27 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from sloth.backup.moved_volumes import list_moved_volumes
-from sloth.backup.volumes import list_kept_volumes
-from sloth.cluster.change.spec_edit import write_spec_edit
-from sloth.config.differences import list_edited_settings
-from sloth.config.edit import edit_pool_nodes
+from sloth.backup.query_node_volumes import list_kept_volumes
+from sloth.backup.track_volume_moves import list_moved_volumes
+from sloth.cluster.change.update_spec_file import write_spec_edit
+from sloth.config.diff_against_applied_spec import list_edited_settings
+from sloth.config.edit_spec_file import edit_pool_nodes
 from sloth.config.load import Loaded
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import ConfigError, KubernetesError, UsageError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import VolumeMove
 from sloth.model.pending_change import PendingChange
-from sloth.model.phase import PhaseRun
-from sloth.model.record import Record
-from sloth.model.volume import VolumeMove
-from sloth.phases.dependencies import Tools
+from sloth.model.phase_and_request_types import PhaseRun
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.discovery import find_server_phases
-from sloth.phases.find_server import require_working_server
-from sloth.phases.kubernetes.quorum import read_etcd_members
+from sloth.phases.find_control_plane_node import require_working_server
+from sloth.phases.injected_tools import Tools
+from sloth.phases.kubernetes.etcd_quorum_guard import read_etcd_members
 from sloth.phases.nodes.leave_check import mark_leaving
-from sloth.phases.plan import list_leaving_nodes
-from sloth.phases.volumes.kept_volumes import RestoreKeptVolumes
-from sloth.runtime.context import RunContext
+from sloth.phases.plan_node_changes import list_leaving_nodes
+from sloth.phases.volumes.restore_on_replacement_nodes import RestoreKeptVolumes
+from sloth.runtime.run_context import RunContext
 
 
 def list_cancellable(context: RunContext, names: Sequence[str]) -> list[str]:

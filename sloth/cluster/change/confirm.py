@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sloth.cluster.change.planning import Change
+from sloth.cluster.change.pre_change_safety_review import Review
 from sloth.cluster.change.request import UP
-from sloth.cluster.change.review import Review
 from sloth.cluster.data_loss_consent import Consent, compare_addons, confirm_data_loss
-from sloth.cluster.host_data_loss import announce_node_data
-from sloth.config.differences import format_extra_edits_warning, list_edited_settings
-from sloth.model.event import Event
-from sloth.phases.plan import list_leaving_nodes
-from sloth.runtime.context import RunContext
+from sloth.cluster.describe_host_data_loss import announce_node_data
+from sloth.config.diff_against_applied_spec import format_extra_edits_warning, list_edited_settings
+from sloth.model.progress_event_types import Event
+from sloth.phases.plan_node_changes import list_leaving_nodes
+from sloth.runtime.run_context import RunContext
 
 
 def require_consent(context: RunContext, change: Change, review: Review, consent: Consent) -> None:

@@ -7,22 +7,22 @@ from dataclasses import replace
 from typing import Any
 
 from sloth import registry
-from sloth.addon_manager.ingress import list_keeping_pools
+from sloth.addon_manager.locate_ingress_controller import list_keeping_pools
 from sloth.cluster.change.batches import Batch
 from sloth.cluster.change.request import UP, Request
-from sloth.cluster.volume_loss import include_leaving_hosts
-from sloth.contracts.cloud import Cloud
-from sloth.contracts.cloud_spec import words
+from sloth.cluster.predict_volume_loss import include_leaving_hosts
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.contracts.read_and_check_cloud_settings import words
 from sloth.errors import ConfigError, KubernetesError
-from sloth.mesh.invitations.login import list_hosts
-from sloth.model.kept_address import KEEP_ADDRESSES
+from sloth.mesh.invitations.invited_host_ssh_access import list_hosts
 from sloth.model.node import Lease
-from sloth.model.outage import Outages
+from sloth.model.persistent_public_ip_tags import KEEP_ADDRESSES
+from sloth.model.predicted_outage_types import Outages
 from sloth.phases.discovery import find_server_phases
-from sloth.phases.machines.sizes import ReadPlacement
-from sloth.phases.nodes.server_move import build_lost_server_error, build_move_blocked_error, list_dns_changes
-from sloth.runtime.context import RunContext
-from sloth.runtime.spec_conflicts import enforce_protection
+from sloth.phases.machines.track_size_changes import ReadPlacement
+from sloth.phases.nodes.control_plane_move_checks import build_lost_server_error, build_move_blocked_error, list_dns_changes
+from sloth.runtime.refuse_wrong_spec import enforce_protection
+from sloth.runtime.run_context import RunContext
 
 _PLACEMENT = ("size", "location")
 _MACHINE = ("provider", "image", *_PLACEMENT)

@@ -13,11 +13,11 @@ from sloth.cluster.change.request import Request
 from sloth.errors import UsageError
 from sloth.model.pending_change import PendingChange
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.phases.find_server import require_recorded
+from sloth.phases.find_control_plane_node import require_recorded
 from sloth.phases.nodes.leave_check import mark_leaving
-from sloth.phases.plan import plan_node_changes, with_pool_counts
+from sloth.phases.plan_node_changes import plan_node_changes, with_pool_counts
 
 
 def is_repeated_command(record: Record, command: str) -> bool:

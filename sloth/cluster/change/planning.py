@@ -10,18 +10,18 @@ from sloth.cluster.change.control_plane_move import check_server_move, with_serv
 from sloth.cluster.change.pending import with_request
 from sloth.cluster.change.request import Request
 from sloth.cluster.data_loss_consent import Consent
-from sloth.cluster.login_phases import machine_phases
-from sloth.cluster.node_versions import refuse_version_mismatch
+from sloth.cluster.initial_up_and_restore_phases import machine_phases
+from sloth.cluster.limit_up_to_target_nodes import narrow_plan_to_targets
 from sloth.cluster.replace_guard import require_replaceable
-from sloth.cluster.target_filter import narrow_plan_to_targets
+from sloth.cluster.select_versions_during_upgrade import refuse_version_mismatch
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.discovery import find_server_phases
-from sloth.phases.plan import is_node_in_spec, with_removal_order
+from sloth.phases.plan_node_changes import is_node_in_spec, with_removal_order
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.context import RunContext
+from sloth.runtime.run_context import RunContext
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -6,11 +6,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from sloth.cluster.up import list_up_phases
-from sloth.config.edit import Edit
+from sloth.cluster.up_phases import list_up_phases
+from sloth.config.edit_spec_file import Edit
 from sloth.model.node import Lease
-from sloth.model.phase import Phase
-from sloth.phases.dependencies import Tools
+from sloth.model.phase_and_request_types import Phase
+from sloth.phases.injected_tools import Tools
 
 UP = "up"
 # Whether a new node joins before the old node leaves. With `default`, it does at a cloud, and elsewhere if the names differ.

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.cluster.lost_volumes import LostVolumeReport
-from sloth.config.differences import list_edited_settings
+from sloth.config.diff_against_applied_spec import list_edited_settings
 from sloth.errors import SlothError, flat
-from sloth.model.cluster import Cluster
-from sloth.model.record import Record
-from sloth.runtime.context import RunContext
-from sloth.runtime.kubeconfig_update import KubeconfigUpdate
-from sloth.runtime.outages import describe_outage
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.predict_workload_outages import describe_outage
+from sloth.runtime.run_context import RunContext
+from sloth.runtime.update_kubeconfig_address import KubeconfigUpdate
 
 
 @dataclass(frozen=True, kw_only=True)

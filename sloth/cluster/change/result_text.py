@@ -7,15 +7,15 @@ from dataclasses import asdict, replace
 from sloth.backup.state_entries import get_installed_schedule
 from sloth.cluster.change.result import Result
 from sloth.cluster.lost_volumes import with_lost_volume_advice
-from sloth.config.differences import format_edited_paths
+from sloth.config.diff_against_applied_spec import format_edited_paths
 from sloth.model.addon_plan import describe_skipped_after_rollback, format_result_lines
-from sloth.model.cluster import Cluster
-from sloth.model.options import Options, Outcome
-from sloth.model.outage import parse_pending_pods
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.predicted_outage_types import parse_pending_pods
 from sloth.model.text_formatting import format_name_ranges, pluralize
 from sloth.runtime.backup_export import find_export_gap
-from sloth.runtime.kubeconfig_update import MERGE
 from sloth.runtime.skipped_nodes import with_errors, with_unreachable_nodes
+from sloth.runtime.update_kubeconfig_address import MERGE
 
 _MAX_LISTED_CHANGES = 10  # how many changes the final line lists; the JSON output has all of them
 

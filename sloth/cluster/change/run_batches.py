@@ -5,29 +5,29 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from sloth.cluster.back_up_replaced_node_volumes import back_up_kept_volumes
 from sloth.cluster.change.batches import Batch, begin_batch
 from sloth.cluster.change.planning import Change
-from sloth.cluster.change.progress import RecordSpec
+from sloth.cluster.change.pre_change_safety_review import Review
 from sloth.cluster.change.request import Request
-from sloth.cluster.change.review import Review
+from sloth.cluster.change.save_pending_change import RecordSpec
 from sloth.cluster.data_loss_consent import Consent, build_addon_loss_phase, dry_run_drains
-from sloth.cluster.keep_volumes import back_up_kept_volumes
-from sloth.cluster.node_versions import SelectNodeVersions
-from sloth.cluster.remove_first import list_removal_phases
-from sloth.cluster.state_schema import list_schema_phases
-from sloth.cluster.target_filter import limit_phases_to_targets
+from sloth.cluster.limit_up_to_target_nodes import limit_phases_to_targets
+from sloth.cluster.predict_volume_loss import warn_of_stray_directories
+from sloth.cluster.remove_first_phases import list_removal_phases
+from sloth.cluster.select_versions_during_upgrade import SelectNodeVersions
 from sloth.cluster.unreachable_nodes import run_skipping_unreachable
-from sloth.cluster.volume_loss import warn_of_stray_directories
+from sloth.cluster.upgrade_state_schema import list_schema_phases
 from sloth.engine.dry_run import DryRunAdapters, DryRunStep
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Phase
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import Phase
 from sloth.model.plan import SERVER, Action, MachineChange
-from sloth.phases.dependencies import Tools
+from sloth.phases.injected_tools import Tools
 from sloth.phases.kubernetes.harden import Harden
 from sloth.phases.unreachable import raise_unreachable_errors
 from sloth.runtime.confirmation import make_confirm
-from sloth.runtime.context import RunContext
-from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.run_context import RunContext
 
 _LATER_BATCHES_TITLE = "Later turns"  # shown in place of a phase title
 

@@ -11,14 +11,14 @@ from typing import Generic, TypeVar
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import KeepsSecretKeys
 from sloth.errors import Interrupted, SlothError, raise_all
-from sloth.mesh.layout import Layout
-from sloth.model.cluster import Cluster
-from sloth.model.encryption import Encryption
-from sloth.model.facts import Facts
+from sloth.mesh.interface_name_and_paths import Layout
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Login, Node
-from sloth.model.phase import Each, PhaseRun, UseLogins
-from sloth.model.step import Ask, Script, run_step, run_steps
-from sloth.phases.inspect import build_inspection_script, parse_inspection_facts
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Script, run_step, run_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun, UseLogins
+from sloth.model.secrets_at_rest_key_rotation import Encryption
+from sloth.phases.gather_node_facts import build_inspection_script, parse_inspection_facts
 
 Answer = TypeVar("Answer")
 

@@ -7,11 +7,11 @@ from contextlib import suppress
 from typing import Any
 
 from sloth.backup.state_entries import get_installed_schedule
-from sloth.config.edit_values import edit_values
 from sloth.config.load import Loaded, load, load_recorded_spec
+from sloth.config.set_spec_values_by_path import edit_values
 from sloth.errors import ManyErrors, SlothError
-from sloth.files.yaml_writer import yaml_text
-from sloth.model.record import Record
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.model.saved_cluster_state import Record
 
 Document = Mapping[str, Any]
 _LOCATION = ("to", "accessKey", "secretKey")

@@ -9,11 +9,11 @@ from pathlib import Path
 from sloth.cluster.takeover.merge_spec import merge_spec, render_spec
 from sloth.config.load import Loaded, load_recorded_spec
 from sloth.files.atomic_write import explain_write_errors, replace_file
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import make_printable
-from sloth.runtime.lock_file import spec_folder
+from sloth.runtime.find_version_lock_file import spec_folder
 from sloth.state.export_file import Export
-from sloth.state.imported_files import ImportNote, digest_file
+from sloth.state.remember_imported_files import ImportNote, digest_file
 
 
 @dataclass

@@ -9,32 +9,32 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sloth.backup.catalogue import find_backup, read_trusted_manifest, search_catalogue, sort_newest_first
+from sloth.backup.choose_most_current_backup import require_unambiguous
 from sloth.backup.integrity import Row, StoredVolumeBackup, describe_larger_older_backup, list_intact_volume_backups
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import list_backups_with_manifest, parse_backup_time, parse_cluster_name
-from sloth.backup.newest import require_unambiguous
-from sloth.backup.search import BackupSearch
+from sloth.backup.query_node_volumes import OpenedVolumeBackup
+from sloth.backup.read_only_needed_backups import BackupSearch
 from sloth.backup.state_entries import Keys, find_future_dated, get_keyring, require_private_key
-from sloth.backup.volumes import OpenedVolumeBackup
-from sloth.backup.wal.batches import has_archive
+from sloth.backup.wal.describe_batches_to_node import DamagedBatch, OpenedWal
+from sloth.backup.wal.read_archive_batches import has_archive
+from sloth.backup.wal.record_point_in_time_restores import Rewind, read_rewinds
 from sloth.backup.wal.recovery_ranges import find_recoverable_ranges, list_nearest_recovery_times
 from sloth.backup.wal.recovery_target import LATEST, LIST_RANGES, Replay, has_replaced_key, plan_replay
-from sloth.backup.wal.restore import DamagedBatch, OpenedWal
-from sloth.backup.wal.rewinds import Rewind, read_rewinds
-from sloth.cluster.volume_restore.request import Action, ClaimResult
+from sloth.cluster.volume_restore.request_and_result_types import Action, ClaimResult
 from sloth.errors import KubernetesError, SlothError, UsageError
-from sloth.model.phase import PhaseRequest
-from sloth.model.record import Record
+from sloth.model.local_volume_types import CONTINUES, FILLED_FROM, UNDONE, Volume, stand_in_for
+from sloth.model.phase_and_request_types import PhaseRequest
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.text_formatting import format_timestamp
-from sloth.model.volume import CONTINUES, FILLED_FROM, UNDONE, Volume, stand_in_for
-from sloth.model.volume_status import BackupCopy, describe_recreated_claim
-from sloth.runtime.backup_files import open_volume_backup
-from sloth.runtime.backup_trust import require_trusted_backup
+from sloth.model.volume_data_location import BackupCopy, describe_recreated_claim
+from sloth.runtime.open_backup_files import open_volume_backup
+from sloth.runtime.refuse_forged_backups import require_trusted_backup
 
 if TYPE_CHECKING:
-    from sloth.runtime.context import RunContext
+    from sloth.runtime.run_context import RunContext
 
 T = TypeVar("T")
 
@@ -327,7 +327,7 @@ def search_volume_backups(location: BackupLocation, record: Record, names: Seque
 
 def read_volume_backups(context: RunContext, until: str = "") -> Copies:
     """Read the cluster's backups, newest first. Backups that a wrong clock dated in the future come last. Raises SlothError."""
-    from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
+    from sloth.runtime.open_backup_location import open_location  # most runs of `up` read no backup
 
     spec = context.loaded.spec
     copies = read_volume_backups_at(open_location(context.options, context.loaded), spec.name, context, until)
@@ -352,7 +352,7 @@ def read_one_backup(context: RunContext, backup: str, *, allowed: bool) -> Copie
 
     A backup that was signed with a replaced key may be forged, and is accepted with `allowed`.
     """
-    from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
+    from sloth.runtime.open_backup_location import open_location  # most runs of `up` read no backup
 
     spec = context.loaded.spec
     location = open_location(context.options, context.loaded)

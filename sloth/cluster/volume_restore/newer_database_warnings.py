@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from sloth.backup.wal.recovery_target import format_recovery_target
 from sloth.cluster.volume_restore.backup_choice import Copies
-from sloth.cluster.volume_restore.request import ClaimResult
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult
 from sloth.model.text_formatting import format_age
 
 

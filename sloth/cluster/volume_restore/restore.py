@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 from sloth.cluster.volume_restore.backup_choice import Copies
 from sloth.cluster.volume_restore.newer_database_warnings import with_newer_database_warnings
-from sloth.cluster.volume_restore.phase import RestoreClaims
-from sloth.cluster.volume_restore.request import ClaimResult, Object, RestoreRequest
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult, Object, RestoreRequest
+from sloth.cluster.volume_restore.restore_pvcs_phase import RestoreClaims
 from sloth.phases.discovery import connect_phases
 
 if TYPE_CHECKING:
-    from sloth.runtime.context import RunContext
+    from sloth.runtime.run_context import RunContext
 
 
 def restore_claims(

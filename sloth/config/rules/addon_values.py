@@ -5,8 +5,8 @@ from __future__ import annotations
 from base64 import b64decode
 from collections.abc import Iterator
 
-from sloth.addon_manager.address_pool import find_range_fault, list_metallb_ranges
-from sloth.config.problem import Finding
+from sloth.addon_manager.validate_metallb_addresses import find_range_fault, list_metallb_ranges
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
 
 
@@ -62,7 +62,9 @@ def check_source_ranges(context: RuleContext) -> Iterator[Finding]:
         is_traefik = entry.name == "traefik" and entry.enabled and not entry.external
         if not is_traefik or all(patch.get("kind") != "Service" for patch in entry.patches):
             continue
-        from sloth.addon_manager.host_ports import bypasses_source_ranges  # `validate` does not load the client otherwise
+        from sloth.addon_manager.detect_source_range_bypass import (
+            bypasses_source_ranges,
+        )  # `validate` does not load the client otherwise
 
         if bypasses_source_ranges(entry, context.spec):
             yield context.find(

@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator
 
 from sloth.addon_manager.definition import CNI, POSTGRES, is_in_catalogue, load_addon, load_addon_for_spec
-from sloth.addon_manager.release_identity import ReleaseIdentity
-from sloth.addon_manager.selection import list_missing_capabilities
-from sloth.addon_manager.ui import NAME as UI
-from sloth.config.problem import Finding, format_choices
+from sloth.addon_manager.helm_release_ownership import ReleaseIdentity
+from sloth.addon_manager.select_and_order_addons import list_missing_capabilities
+from sloth.addon_manager.web_ui_addon_settings import NAME as UI
+from sloth.config.format_validation_errors import Finding, format_choices
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.yaml_tree import Path
+from sloth.config.yaml_tree_with_positions import Path
 
 _PATH: Path = ("spec", "addons")
 _PINNED = re.compile(r"\.tgz(\?|$)|^oci://[^/]+/.*(@sha256:[0-9a-f]{64}|:[\w.+-]+)$")  # charts whose address has their version

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from sloth.applications.bucket import GARAGE, KEY_VARIABLES, get_bucket_settings, uses_garage
+from sloth.applications.s3_bucket_settings import GARAGE, KEY_VARIABLES, get_bucket_settings, uses_garage
 from sloth.config.rules.app_values import Problem
 from sloth.model.spec import AddonSpec, ClusterSpec
 

@@ -13,9 +13,9 @@ from sloth.applications.application import list_workers
 from sloth.applications.render import list_ports
 from sloth.applications.volume_layout import list_volume_directories, normalize_path
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.model.cron import convert_cron_to_calendar
-from sloth.model.images import is_image_reference
+from sloth.model.cron_to_systemd_calendar import convert_cron_to_calendar
 from sloth.model.spec import AddonSpec
+from sloth.model.validate_image_reference import is_image_reference
 
 Problem: TypeAlias = tuple[str, str, str]  # the value, what is wrong, and the advice
 _MIN_MEMORY_LIMIT = parse_quantity("6Mi")  # runc does not start below it

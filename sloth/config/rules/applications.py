@@ -6,13 +6,15 @@ import re
 from collections.abc import Iterator, Mapping
 from itertools import permutations
 
-from sloth.addon_manager.bundled_components import is_provided, list_running_components
+from sloth.addon_manager.choose_nodes_for_dns_records import count_permanent_nodes
 from sloth.addon_manager.definition import APP, POSTGRES, load_addon_for_spec
-from sloth.addon_manager.render import MAJOR
-from sloth.addon_manager.site_address import count_permanent_nodes
+from sloth.addon_manager.distribution_components import is_provided, list_running_components
+from sloth.addon_manager.render_manifest_templates import MAJOR
+from sloth.applications.add_required_addons_and_images import get_cert_manager_values, is_site, needs_operator, with_site_addons
 from sloth.applications.application import get_database_name, get_database_values, has_own_database, list_workers
-from sloth.applications.implied_settings import get_cert_manager_values, is_site, needs_operator, with_site_addons
-from sloth.applications.ingress import (
+from sloth.applications.postgres import render_database
+from sloth.applications.render import MAX_NAME, list_public_ports, render_entry
+from sloth.applications.render_site_ingress import (
     ACME,
     CERT_MANAGER,
     PRIVATE,
@@ -25,17 +27,15 @@ from sloth.applications.ingress import (
     list_domains,
     list_redirects,
 )
-from sloth.applications.postgres import render_database
-from sloth.applications.render import MAX_NAME, list_public_ports, render_entry
 from sloth.applications.variable_resolution import list_resolution_errors
 from sloth.applications.volume_layout import is_shared_volume, list_volume_directories
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.app_bucket import check_bucket
 from sloth.config.rules.app_values import Problem, check_app_values
 from sloth.config.rules.context import RuleContext
 from sloth.errors import ConfigError
 from sloth.model.bundled_components import INGRESS
-from sloth.model.hardening import CIS
+from sloth.model.hardening_levels import CIS
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 # A host port would take them from SSH, Traefik, the copies of volumes, Kubernetes and RKE2's supervisor.

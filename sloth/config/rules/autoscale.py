@@ -5,11 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from sloth import registry
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.yaml_tree import Path
-from sloth.contracts.cloud import Cloud
-from sloth.model.autoscaling import find_autoscaler_spec, is_autoscaler_served_on_nodes, list_server_placement_keys
+from sloth.config.yaml_tree_with_positions import Path
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.autoscaler_server_placement import (
+    find_autoscaler_spec,
+    is_autoscaler_served_on_nodes,
+    list_server_placement_keys,
+)
 from sloth.model.spec import AutoscaleSpec, ClusterSpec, PoolSpec
 
 Problem = tuple[Path, str, str]  # place, summary, hint

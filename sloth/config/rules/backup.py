@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.addon_manager.snapshots import SNAPSHOTS
-from sloth.config.problem import Finding
+from sloth.addon_manager.volume_snapshot_settings import SNAPSHOTS
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.model.cron import convert_cron_to_calendar
+from sloth.model.cron_to_systemd_calendar import convert_cron_to_calendar
 
 
 def check_schedule(context: RuleContext) -> Iterator[Finding]:

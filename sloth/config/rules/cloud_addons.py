@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth import registry
-from sloth.addon_manager.bundled_components import list_conflicting_components
-from sloth.addon_manager.clouds import (
+from sloth.addon_manager.cloud_addon_facts import (
     BALANCERS,
     ROLE_POOL,
     derive_values,
@@ -16,10 +15,11 @@ from sloth.addon_manager.clouds import (
     list_node_named_pools,
 )
 from sloth.addon_manager.definition import load_addon_for_spec
+from sloth.addon_manager.distribution_components import list_conflicting_components
 from sloth.addon_manager.proxy_protocol import PROXY_PROTOCOL, find_proxy_protocol_cloud
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
 
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
-from sloth.config.problem import Finding, format_value
-from sloth.config.yaml_tree import Path, PositionIndex
+from sloth.config.format_validation_errors import Finding, format_value
+from sloth.config.yaml_tree_with_positions import Path, PositionIndex
 from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
 

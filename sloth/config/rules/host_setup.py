@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.yaml_tree import Path
-from sloth.model.host_setup import HostSetup
-from sloth.node_setup.host import MIN_WATCHES, OWN_SYSCTL, WATCHES_SYSCTL
+from sloth.config.yaml_tree_with_positions import Path
+from sloth.model.host_files_and_commands_spec import HostSetup
+from sloth.node_setup.prepare_operating_system import MIN_WATCHES, OWN_SYSCTL, WATCHES_SYSCTL
 
 Problem = tuple[Path, str, str]  # place below `host`, summary, hint
 # The mesh is tested with ping, and modules are loaded on demand.

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Network
 
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.yaml_tree import Path
+from sloth.config.yaml_tree_with_positions import Path
 from sloth.model.bundled_components import parse_disable_list
-from sloth.model.dns_cache import DNS_CACHE
+from sloth.model.detect_node_local_dns import DNS_CACHE
 
 _PATH: Path = ("spec", "network", "kubeProxy")
 

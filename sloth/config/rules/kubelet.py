@@ -9,12 +9,12 @@ from functools import cache
 from importlib.resources import files
 from typing import Any
 
-from sloth.config.problem import Finding, format_choices
+from sloth.config.format_validation_errors import Finding, format_choices
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.rules.kubelet_values import VALUES
+from sloth.config.rules.kubelet_value_schema import VALUES
 from sloth.config.schema_assembly import Schema
 from sloth.config.schema_errors import explain_schema_errors
-from sloth.config.yaml_tree import Path, format_path
+from sloth.config.yaml_tree_with_positions import Path, format_path
 
 _MAX_PODS = 253  # a /24 less its network and broadcast addresses and the bridge
 OWN_KUBELET = (

@@ -10,9 +10,9 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.yaml_tree import Path, format_path
+from sloth.config.yaml_tree_with_positions import Path, format_path
 
 CODE = "config/kubelet-period"
 GRACE_PERIODS = "evictionSoftGracePeriod"

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth import registry
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.model.autoscaling import has_sloth_on_nodes
-from sloth.model.cron import convert_cron_to_calendar, find_next_run
-from sloth.model.maintenance import NEWER_SYSTEM
+from sloth.model.autoscaler_server_placement import has_sloth_on_nodes
+from sloth.model.cron_to_systemd_calendar import convert_cron_to_calendar, find_next_run
+from sloth.model.maintenance_settings import NEWER_SYSTEM
 from sloth.model.spec import ClusterSpec, KeepSpec
 
 _CODE = "config/maintenance"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.model.spec import OWN_AUTHENTICATION_FLAGS
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth import registry
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.yaml_tree import Path, PositionIndex
-from sloth.contracts.cloud_spec import CloudSpec
+from sloth.config.yaml_tree_with_positions import Path, PositionIndex
+from sloth.contracts.read_and_check_cloud_settings import CloudSpec
 from sloth.model.spec import ClusterSpec
 
 HOSTS_PROVIDER = "ssh"  # the provider of existing hosts

@@ -7,10 +7,10 @@ from ipaddress import IPv4Network
 from urllib.parse import urlsplit
 
 from sloth.addon_manager.definition import load_addon_for_spec
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
+from sloth.config.rules.cidr_checks import MESH, PODS, SERVICES
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.rules.networks import MESH, PODS, SERVICES
-from sloth.config.yaml_tree import Path
+from sloth.config.yaml_tree_with_positions import Path
 from sloth.model.spec import TAILSCALE_MTU, ClusterSpec, TailscaleSpec
 
 _MESH: Path = ("spec", "mesh")

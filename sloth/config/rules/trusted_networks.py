@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Network
 
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import RuleContext
+from sloth.model.find_trusted_address import find_trusted_address
 from sloth.model.spec import ClusterSpec
-from sloth.model.trusted_networks import find_trusted_address
 
 _DELETE = "delete `trusted`"
 

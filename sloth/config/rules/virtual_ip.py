@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
 
 from sloth import registry
-from sloth.config.problem import Finding
+from sloth.config.format_validation_errors import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.schema_assembly import DEFAULT_PROVIDER
-from sloth.config.yaml_tree import Path
-from sloth.contracts.cloud import Cloud
+from sloth.config.yaml_tree_with_positions import Path
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.model.spec import ClusterSpec
 
 _FIELD: Path = ("spec", "kubernetes", "api", "virtualIP")

@@ -7,16 +7,16 @@ from dataclasses import dataclass, replace
 from typing import Literal, Protocol
 
 from sloth.errors import KubernetesError, SlothError
-from sloth.fleet.changes.fields import FieldChange
-from sloth.fleet.changes.merge import strip_server_fields
+from sloth.fleet.changes.list_changed_fields import FieldChange
+from sloth.fleet.changes.three_way_merge import strip_server_fields
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.api import PatchKind
+from sloth.kube.applying.apply_set_members import Entry
 from sloth.kube.applying.field_diff import fingerprint_change
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.losses import Loss, Write, find_all_losses
 from sloth.kube.losses.object_properties import is_custom
 from sloth.kube.merge_patch import apply_merge_patch
+from sloth.kube.selectors_patches_and_pages import PatchKind
 from sloth.kube.wire import Object
 
 Action = Literal["create", "change", "delete", "same"]

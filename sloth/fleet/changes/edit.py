@@ -10,13 +10,13 @@ from typing import Literal
 
 from sloth.errors import UsageError
 from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses, build_stale_plan_error, reword_for_browser
-from sloth.fleet.changes.fields import list_field_changes
-from sloth.fleet.changes.manifests import read_manifest
+from sloth.fleet.changes.list_changed_fields import list_field_changes
 from sloth.fleet.changes.masked_secret_edit import resolve_masked_values
-from sloth.fleet.changes.merge import merge_three_way, strip_server_fields
+from sloth.fleet.changes.parse_manifests import read_manifest
+from sloth.fleet.changes.three_way_merge import merge_three_way, strip_server_fields
 from sloth.kube import ApiError, AsyncClient, Resource
 from sloth.kube.applying.field_diff import is_secret
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.applying.rejection_errors import add_manifest_positions
 from sloth.kube.merge_patch import create_merge_patch, is_json_equal
 from sloth.kube.wire import Object

@@ -5,7 +5,7 @@ from __future__ import annotations
 from base64 import b64encode
 from copy import deepcopy
 
-from sloth.kube.applying.redact_secrets import HIDDEN
+from sloth.kube.applying.extract_and_encrypt_secrets import HIDDEN
 from sloth.kube.wire import Object
 
 

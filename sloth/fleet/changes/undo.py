@@ -10,10 +10,10 @@ from typing import Literal
 
 from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all
 from sloth.fleet.changes.edit import dry_run_merge, send_patch
-from sloth.fleet.changes.fields import list_field_changes
-from sloth.fleet.changes.history import ChangeHistory
+from sloth.fleet.changes.list_changed_fields import list_field_changes
+from sloth.fleet.changes.undo_history import ChangeHistory
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.wire import Object
 
 _CONTROL_PLANE = {"kube-controller-manager", "kube-scheduler", "kubelet", "k3s"}

@@ -7,12 +7,12 @@ from http import HTTPStatus
 
 from sloth.errors import SlothError
 from sloth.fleet.changes.draft import Step, can_dry_run_deletion
-from sloth.fleet.changes.fields import list_field_changes
+from sloth.fleet.changes.list_changed_fields import list_field_changes
 from sloth.kube import AsyncClient
-from sloth.kube.api import PATCHES
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.dry_run import as_dry_run
 from sloth.kube.request import parse_request_subject
+from sloth.kube.selectors_patches_and_pages import PATCHES
 from sloth.kube.wire import APPLY_PATCH, JSON, Answer, Object, Request, document, dumps, loads
 from sloth.model.redaction import redact_field
 

@@ -7,21 +7,21 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Literal
 
-from sloth.addon_manager.helm_storage import format_revision_secret_name
-from sloth.addon_manager.render import RELEASE_NAME, RELEASE_NAMESPACE
+from sloth.addon_manager.decode_helm_release_secrets import format_revision_secret_name
+from sloth.addon_manager.render_manifest_templates import RELEASE_NAME, RELEASE_NAMESPACE
 from sloth.errors import KubernetesError, SlothError
 from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all
-from sloth.fleet.changes.fields import FieldChange
-from sloth.fleet.changes.manifests import read_manifests
+from sloth.fleet.changes.list_changed_fields import FieldChange
+from sloth.fleet.changes.parse_manifests import read_manifests
 from sloth.fleet.helm.dry_run import MANAGER, Rehearsal
-from sloth.fleet.helm.releases import UNREADABLE, StoredRevision, read_history, read_revision, redact_values_in_message
+from sloth.fleet.helm.read_releases import UNREADABLE, StoredRevision, read_history, read_revision, redact_values_in_message
 from sloth.fleet.helm.rollback_guard import Guard
 from sloth.fleet.helm.run_as_user import Writer, run_helm_as_user
 from sloth.kube import AsyncClient
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.apply_set_members import Entry
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.wire import ok
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 from sloth.model.redaction import redact_document
 
 _HOOK_EVENTS = ("pre-rollback", "post-rollback")

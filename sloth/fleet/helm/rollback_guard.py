@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from sloth.errors import SlothError
 from sloth.fleet.changes.draft import Step, build_stale_plan_error
-from sloth.fleet.helm.releases import StoredRevision, decode_revision, read_history
+from sloth.fleet.helm.read_releases import StoredRevision, decode_revision, read_history
 from sloth.kube import AsyncClient
 from sloth.kube.dry_run import as_dry_run
 from sloth.kube.resource import format_object_title

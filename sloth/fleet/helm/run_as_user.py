@@ -8,11 +8,11 @@ from contextvars import copy_context
 from pathlib import Path
 from typing import Any
 
-from sloth.fleet.threads import run_in_daemon_thread
+from sloth.fleet.run_in_daemon_thread import run_in_daemon_thread
 from sloth.kube import AsyncClient, Client
 from sloth.kube.wire import Answer, Request
-from sloth.manifests.helm import run_helm
-from sloth.runtime.programs.environment import grant_access
+from sloth.manifests.run_helm import run_helm
+from sloth.runtime.programs.grant_cluster_access import grant_access
 
 Writer = Callable[[Request], Coroutine[Any, Any, Answer]]
 _ACCESS = ("KUBECONFIG", "KUBECACHEDIR", "NO_PROXY", "no_proxy")

@@ -12,17 +12,17 @@ from functools import partial
 
 from sloth.errors import SlothError, UsageError, raise_all
 from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all, build_stale_plan_error
-from sloth.fleet.changes.fields import list_field_changes
-from sloth.fleet.changes.manifests import check_path_segments
-from sloth.fleet.plans.objects import describe_draft, dry_run_delete, dry_run_patch
+from sloth.fleet.changes.list_changed_fields import list_field_changes
+from sloth.fleet.changes.parse_manifests import check_path_segments
+from sloth.fleet.plans.build_rollout_patches import build_restart_patch, build_rollback_patch
+from sloth.fleet.plans.dry_run_object_changes import describe_draft, dry_run_delete, dry_run_patch
 from sloth.fleet.plans.planned_change import Part, refuse_change
 from sloth.fleet.plans.pod_actions import dry_run_cron_job, dry_run_debug_container, dry_run_force_delete
-from sloth.fleet.plans.rollouts import build_restart_patch, build_rollback_patch
 from sloth.kube import AsyncClient, Resource
-from sloth.kube.api import resolve_single_namespace
-from sloth.kube.applying.plan import build_inventory_entry
-from sloth.kube.losses.scaling import simulate_scaling
+from sloth.kube.applying.plan_types import build_inventory_entry
+from sloth.kube.losses.read_replica_counts import simulate_scaling
 from sloth.kube.resource import format_object_title
+from sloth.kube.selectors_patches_and_pages import resolve_single_namespace
 from sloth.kube.tasks import outcomes
 from sloth.kube.wire import Object
 from sloth.model.change import ActOnObjects, ObjectName

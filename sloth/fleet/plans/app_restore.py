@@ -9,7 +9,7 @@ from typing import Any
 from sloth.applications.application import get_database_name, has_own_database, is_application, list_used_databases
 from sloth.applications.volume_layout import DISCARD
 from sloth.errors import UsageError
-from sloth.fleet.plans.operations import Request
+from sloth.fleet.plans.allowed_operations import Request
 from sloth.fleet.plans.planned_change import Command, Part, refuse_change
 from sloth.model.spec import AddonSpec, ClusterSpec
 

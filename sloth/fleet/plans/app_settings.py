@@ -14,13 +14,13 @@ from typing import Any, Literal
 
 from sloth.applications.application import DATABASE_URL, get_database_name, list_workers
 from sloth.applications.variable_resolution import escape_for_pod_spec, has_reference
-from sloth.fleet.plans.app_workloads import AppWorkload
-from sloth.fleet.plans.operations import Request
+from sloth.fleet.plans.allowed_operations import Request
+from sloth.fleet.plans.identify_app_workloads import AppWorkload
 from sloth.fleet.plans.planned_change import refuse_change
 from sloth.kube.wire import Object
-from sloth.kube.workloads.view import Map, part, parts
+from sloth.kube.workloads.typed_view_base import Map, part, parts
 from sloth.model.change import RunOperation
-from sloth.model.guessable_secrets import note_member_words
+from sloth.model.mask_guessable_secrets import note_member_words
 from sloth.model.redaction import contains_mask, find_secrets
 from sloth.model.secret import MASK
 from sloth.model.spec import AddonSpec

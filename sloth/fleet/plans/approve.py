@@ -14,9 +14,7 @@ from msgspec.structs import replace as replace_fields
 
 from sloth.errors import KubernetesError, SlothError, StateError, UsageError
 from sloth.fleet.changes.draft import Outcome, Step
-from sloth.fleet.plans.commands import run_sloth_command
-from sloth.fleet.plans.new_pods import watch_new_pods
-from sloth.fleet.plans.operations import LOSS_CODES, Request, read_request
+from sloth.fleet.plans.allowed_operations import LOSS_CODES, Request, read_request
 from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan
 from sloth.fleet.plans.planned_change import Command, Part
 from sloth.fleet.plans.propose import (
@@ -28,18 +26,20 @@ from sloth.fleet.plans.propose import (
     sanitize_line,
     try_change,
 )
+from sloth.fleet.plans.run_sloth_subprocess import run_sloth_command
 from sloth.fleet.plans.store import PlanStore, Queue, StoredPlan
 from sloth.fleet.plans.undo import open_history
-from sloth.fleet.scope import Scope
+from sloth.fleet.plans.watch_new_pods import watch_new_pods
+from sloth.fleet.request_scope import Scope
 from sloth.kube import ApiError
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.non_api_changes import describe_change, log_change
 from sloth.kube.workloads.deleting import Target
 from sloth.model.change import Change, RunOperation
-from sloth.model.options import Options
-from sloth.model.outage import parse_pending_pods
+from sloth.model.common_command_options import Options
+from sloth.model.predicted_outage_types import parse_pending_pods
 from sloth.model.text_formatting import pluralize
-from sloth.runtime.spec import data_root
+from sloth.runtime.load_spec_and_state import data_root
 
 WAIT = 120.0  # seconds for changed objects to become healthy
 _SHOWN = 9  # lines of a stale plan, then and now

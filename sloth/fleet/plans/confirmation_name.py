@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from sloth.fleet.changes.draft import Step
-from sloth.kube.losses.loss import destroys_data
+from sloth.kube.losses.write_and_loss_types import destroys_data
 
 
 def choose_typed_name(cluster: str, steps: Iterable[Step], *, operation_loses_data: bool = False) -> str:

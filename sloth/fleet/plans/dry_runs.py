@@ -16,25 +16,19 @@ from msgspec.structs import replace as replace_fields
 
 from sloth.addon_manager.apply_set import ONLY_IMAGE
 from sloth.cluster.plan_file import mask_secrets, spec_digests
-from sloth.config.edit import Edit
-from sloth.config.edit_values import edit_values
+from sloth.config.edit_spec_file import Edit
 from sloth.config.load import Loaded, load
-from sloth.engine.plan_data import parse_plan
+from sloth.config.set_spec_values_by_path import edit_values
+from sloth.engine.build_and_serialize_plan import parse_plan
 from sloth.errors import ConfigError, SlothError
 from sloth.files.atomic_write import replace_file
 from sloth.files.env_file import read_secret_file
 from sloth.fleet.changes.draft import Outcome
+from sloth.fleet.plans.allowed_operations import LOSS_CODES, Request, read_request
 from sloth.fleet.plans.app_restore import check_restore, describe_restore
 from sloth.fleet.plans.app_settings import describe_settings, list_new_values
-from sloth.fleet.plans.applications import require_operation_permission, require_workload_permission
-from sloth.fleet.plans.commands import run_sloth_command
-from sloth.fleet.plans.nodes import describe_maintenance
-from sloth.fleet.plans.operations import LOSS_CODES, Request, read_request
-from sloth.fleet.plans.planned_change import Command, Part, refuse_change
-from sloth.fleet.plans.price import describe_price_change
-from sloth.fleet.plans.secret_guessing_guard import check_planned_values, refuse_text_beside_secrets
-from sloth.fleet.plans.shown_losses import list_shown_losses
-from sloth.fleet.plans.spec_edits import (
+from sloth.fleet.plans.describe_price_change import describe_price_change
+from sloth.fleet.plans.operation_spec_edits import (
     compute_pool_count,
     find_app_namespace,
     list_machine_keys,
@@ -42,17 +36,23 @@ from sloth.fleet.plans.spec_edits import (
     plan_spec_edit,
     require_known_nodes,
 )
+from sloth.fleet.plans.plan_node_maintenance import describe_maintenance
+from sloth.fleet.plans.planned_change import Command, Part, refuse_change
+from sloth.fleet.plans.previewed_data_losses import list_shown_losses
+from sloth.fleet.plans.run_sloth_subprocess import run_sloth_command
+from sloth.fleet.plans.secret_guessing_guard import check_planned_values, refuse_text_beside_secrets
 from sloth.fleet.plans.spec_permissions import check_edit_permissions, is_resize
-from sloth.fleet.preview import CHANGES, LOST, OUTAGE, RISKS, build_plan_view
-from sloth.fleet.scope import Scope
+from sloth.fleet.plans.widen_fix_to_application import require_operation_permission, require_workload_permission
+from sloth.fleet.request_scope import Scope
 from sloth.fleet.spec_source import Change, Need, Source, list_unapplied_edits, render_overlay, write_spec_edit
+from sloth.fleet.unified_plan_view import CHANGES, LOST, OUTAGE, RISKS, build_plan_view
 from sloth.kube import AsyncClient
 from sloth.model.change import EditSpec, RunOperation
-from sloth.model.flags import ALLOW_DATA_LOSS, allows_data_loss
+from sloth.model.shared_cli_flag_names import ALLOW_DATA_LOSS, allows_data_loss
 from sloth.model.spec import AddonSpec
-from sloth.model.user import digest_losses, digest_question
-from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.restart import restart_after_catch_up
+from sloth.model.user_interaction import digest_losses, digest_question
+from sloth.runtime.find_version_lock_file import spec_folder
+from sloth.runtime.rerun_after_state_update import restart_after_catch_up
 
 _BOOKKEEPING = re.compile(r": (change ConfigMap \S+-deployed|run Job \S+-(pull|migration))$")
 

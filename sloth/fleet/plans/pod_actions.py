@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from sloth.fleet.changes.draft import Draft, Outcome, Step
-from sloth.fleet.changes.fields import FieldChange
+from sloth.fleet.changes.list_changed_fields import FieldChange
 from sloth.fleet.plans.planned_change import refuse_change
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.resource import format_object_title
 from sloth.kube.wire import Object
+from sloth.kube.workloads.build_job_and_debug_container import RESTRICTED, build_debug_patch, build_job
 from sloth.kube.workloads.object_relations import default_container
-from sloth.kube.workloads.templates import RESTRICTED, build_debug_patch, build_job
-from sloth.kube.workloads.view import part, parts
+from sloth.kube.workloads.typed_view_base import part, parts
 from sloth.model.change import ActOnObjects
 
 _NOBODY = 65534

@@ -12,24 +12,24 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from sloth.errors import UsageError
-from sloth.fleet import access_review
+from sloth.fleet import authorize_sloth_operations
 from sloth.fleet.plans.actions import plan_action
-from sloth.fleet.plans.applications import widen_fix_to_application
+from sloth.fleet.plans.allowed_operations import read_request
+from sloth.fleet.plans.build_rollout_patches import build_rollout_patch
 from sloth.fleet.plans.confirmation_name import choose_typed_name
-from sloth.fleet.plans.hidden_text import check_hidden_text
-from sloth.fleet.plans.nodes import BY_API, plan_maintenance_by_api
-from sloth.fleet.plans.objects import plan_object_change
-from sloth.fleet.plans.operations import read_request
+from sloth.fleet.plans.dry_run_object_changes import plan_object_change
+from sloth.fleet.plans.masked_text_guard import check_hidden_text
 from sloth.fleet.plans.plan import Plan
+from sloth.fleet.plans.plan_node_maintenance import BY_API, plan_maintenance_by_api
 from sloth.fleet.plans.planned_change import Part, refuse_change
-from sloth.fleet.plans.rollouts import build_rollout_patch
 from sloth.fleet.plans.spec_permissions import check_editable_fields, is_resize
 from sloth.fleet.plans.store import Origin, PlanStore, Queue, StoredPlan, build_plan_not_found_error, encode_changes
 from sloth.fleet.plans.undo import dry_run_undo, find_last_change
-from sloth.fleet.scope import Scope
+from sloth.fleet.plans.widen_fix_to_application import widen_fix_to_application
+from sloth.fleet.request_scope import Scope
 from sloth.kube import ApiError, kubeconfig
 from sloth.model.change import ActOnObjects, Change, EditSpec, Mend, RunOperation
-from sloth.model.guessable_secrets import work_for_owner
+from sloth.model.mask_guessable_secrets import work_for_owner
 from sloth.model.redaction import redact
 from sloth.model.secret import MASK, mask
 from sloth.model.text_formatting import make_printable
@@ -144,7 +144,7 @@ async def try_change(scope: Scope, change: Change, scratch: Path) -> Part:
 async def require_permissions(scope: Scope, subjects: Sequence[str]) -> None:
     """Require that the user has the `create` permission for each of `subjects`. Raises SlothError."""
     for subject in sorted(set(filter(None, subjects))):
-        await access_review.require_permission(scope.actor, scope.client, "create", subject)
+        await authorize_sloth_operations.require_permission(scope.actor, scope.client, "create", subject)
 
 
 async def identify_cluster(scope: Scope) -> Origin:

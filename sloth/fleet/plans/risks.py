@@ -5,15 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.render_manifest_templates import LABEL
 from sloth.fleet.changes.draft import Step
-from sloth.fleet.plans.app_workloads import identify_app_workload
+from sloth.fleet.plans.identify_app_workloads import identify_app_workload
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.pod_security import get_pod_template, list_host_access
+from sloth.kube.pod_security_violations import get_pod_template, list_host_access
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_relations import controller
 from sloth.kube.workloads.revisions import ROLLING
-from sloth.kube.workloads.view import part, parts, text
+from sloth.kube.workloads.typed_view_base import part, parts, text
 
 # The marks of tools that set an object back to what their source says.
 _MANAGERS = {

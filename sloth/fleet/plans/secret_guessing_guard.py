@@ -11,10 +11,10 @@ from collections.abc import Iterable
 
 import yaml
 
-from sloth.config.editor_text import decode_text
 from sloth.config.load import Loaded, read_spec_file
+from sloth.config.preserve_file_encoding import decode_text
 from sloth.errors import UsageError
-from sloth.fleet.plans.spec_secrets import HiddenText, hide_secrets_in_files
+from sloth.fleet.plans.mask_spec_secrets import HiddenText, hide_secrets_in_files
 from sloth.model.change import EditSpec
 
 _NEVER_MASKED = re.compile(r"[0-9]{1,4}|true|false", re.IGNORECASE)

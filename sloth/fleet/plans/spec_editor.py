@@ -9,17 +9,17 @@ from difflib import unified_diff
 from functools import reduce
 from pathlib import Path
 
-from sloth.config.edit import Edit
-from sloth.config.editor_text import decode_text, encode_like_original, normalize_text
+from sloth.config.edit_spec_file import Edit
 from sloth.config.load import Loaded, load, read_spec_file
-from sloth.config.merge import merge, remove_null_keys
+from sloth.config.merge_yaml_trees import merge, remove_null_keys
+from sloth.config.preserve_file_encoding import decode_text, encode_like_original, normalize_text
 from sloth.config.yaml_reader import parse_spec_file
-from sloth.config.yaml_tree import format_path
+from sloth.config.yaml_tree_with_positions import format_path
 from sloth.errors import ConfigError, UsageError
+from sloth.fleet.plans.mask_spec_secrets import HiddenText, hide_secrets_in_files, hide_secrets_in_text
 from sloth.fleet.plans.secret_guessing_guard import check_typed_text
 from sloth.fleet.plans.spec_permissions import check_edit_permissions, list_changed_paths, list_fields
-from sloth.fleet.plans.spec_secrets import HiddenText, hide_secrets_in_files, hide_secrets_in_text
-from sloth.model.redaction.masks import NUMBERED_MASK
+from sloth.model.redaction.detect_mask_placeholders import NUMBERED_MASK
 from sloth.model.secret import MASK
 
 _SHOWN = 10  # changed fields

@@ -13,11 +13,11 @@ from typing import Any, TypeAlias
 
 from sloth.addon_manager.definition import is_in_catalogue, load_addon
 from sloth.config.schema_assembly import DEFAULT_PROVIDER
-from sloth.config.yaml_tree import Path, format_path
+from sloth.config.yaml_tree_with_positions import Path, format_path
 from sloth.errors import UsageError
 from sloth.fleet.plans.planned_change import refuse_change
 from sloth.model.change import EditSpec
-from sloth.model.guessable_secrets import is_for_member, note_member_words
+from sloth.model.mask_guessable_secrets import is_for_member, note_member_words
 from sloth.model.redaction import contains_mask, find_secrets
 from sloth.model.redaction.secret_patterns import is_ordinary_word
 

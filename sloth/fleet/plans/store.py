@@ -22,14 +22,14 @@ import msgspec
 
 from sloth.errors import StateError, UsageError
 from sloth.files.atomic_write import explain_read_errors, explain_write_errors, hold_flock, replace_file
-from sloth.files.msgspec_types import prepare
+from sloth.files.msgspec_thread_safety import prepare
 from sloth.fleet.cluster_sources import ClusterInfo, Source
 from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan
 from sloth.fleet.plans.planned_change import Command, refuse_change
-from sloth.fleet.scope import Scope
-from sloth.manifests.secret_encryption import KeySeal
+from sloth.fleet.request_scope import Scope
+from sloth.manifests.encrypt_history_secrets import KeySeal
 from sloth.model.change import Change, Mend
-from sloth.runtime.spec import data_root
+from sloth.runtime.load_spec_and_state import data_root
 
 PLAN_LIFETIME = timedelta(hours=24)
 MAX_PLANS = 200  # of a queue

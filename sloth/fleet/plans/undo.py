@@ -11,23 +11,23 @@ from dataclasses import replace
 from datetime import datetime
 
 from sloth.errors import UsageError
+from sloth.fleet.changes.apply_uploaded_manifests import list_steps
 from sloth.fleet.changes.draft import Draft, Outcome
-from sloth.fleet.changes.history import ChangeHistory
-from sloth.fleet.changes.manifests import check_path_segments
+from sloth.fleet.changes.parse_manifests import check_path_segments
 from sloth.fleet.changes.undo import Undo
-from sloth.fleet.changes.upload import list_steps
-from sloth.fleet.plans.objects import describe_draft
-from sloth.fleet.plans.operations import Values
+from sloth.fleet.changes.undo_history import ChangeHistory
+from sloth.fleet.plans.allowed_operations import Values
+from sloth.fleet.plans.dry_run_object_changes import describe_draft
 from sloth.fleet.plans.planned_change import Part, refuse_change
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
-from sloth.kube.applying.history import FIRST_PARTS, Kept, parse_stored_applies
+from sloth.kube.applying.rollback_history import FIRST_PARTS, Kept, parse_stored_applies
 from sloth.kube.audit.auditor import person
 from sloth.kube.wire import METADATA, Object
 from sloth.kube.workloads.times import when
-from sloth.manifests.secret_encryption import KeySeal
+from sloth.manifests.encrypt_history_secrets import KeySeal
 from sloth.model.change import RunOperation
-from sloth.runtime.spec import data_root
+from sloth.runtime.load_spec_and_state import data_root
 
 
 def open_history(scope: Scope) -> ChangeHistory:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.addon_manager.render import LABEL
-from sloth.addon_manager.source import Object
-from sloth.applications.ingress import list_addresses, list_hosts, matches_any_domain, share_controller
-from sloth.health.applications.rules import AREA
-from sloth.health.finding import warning
+from sloth.addon_manager.manifest_source_protocols import Object
+from sloth.addon_manager.render_manifest_templates import LABEL
+from sloth.applications.render_site_ingress import list_addresses, list_hosts, matches_any_domain, share_controller
+from sloth.health.applications.site_and_deploy_checks import AREA
+from sloth.health.finding_constructors import warning
 from sloth.model.finding import Finding, Part
 
 

@@ -16,9 +16,9 @@ from urllib.request import Request
 
 from cryptography import x509
 
-from sloth.applications.ingress import choose_request_host
-from sloth.health.observation import ServedCertificate, Visit
-from sloth.health.request_counts import is_server_failure
+from sloth.applications.render_site_ingress import choose_request_host
+from sloth.health.app_observation_types import ServedCertificate, Visit
+from sloth.health.request_failure_rate import is_server_failure
 from sloth.model.timeout_factor import stretched
 
 SECONDS = 10.0  # for one page with its redirects

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from sloth.health.applications.rules import JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
-from sloth.health.observation import Observation
+from sloth.health.app_observation_types import Observation
+from sloth.health.applications.site_and_deploy_checks import JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
 from sloth.model.finding import Finding, create_evidence
 
 

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 
 from sloth.addon_manager.definition import parse_image_version
 from sloth.applications.application import get_database_name
-from sloth.applications.ingress import list_domains
-from sloth.health.applications.rules import describe_health
-from sloth.health.cluster_view import View
-from sloth.health.observation import Observation, Process
+from sloth.applications.render_site_ingress import list_domains
+from sloth.health.app_observation_types import Observation, Process
+from sloth.health.applications.site_and_deploy_checks import describe_health
+from sloth.health.rule_input_types import View
 from sloth.model.finding import Finding, Part
-from sloth.model.record import Deploy
+from sloth.model.saved_cluster_state import Deploy
 from sloth.model.severity import Severity, find_worst_severity
 
 _PLAIN_WORDS = {Severity.HEALTHY: "Runs", Severity.UNKNOWN: "Could not be checked"}

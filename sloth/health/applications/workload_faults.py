@@ -8,22 +8,22 @@ from datetime import UTC, datetime
 from itertools import accumulate
 from typing import TYPE_CHECKING
 
-from sloth.applications.pods import CONTAINER, get_container
+from sloth.applications.find_workloads_and_pods import CONTAINER, get_container
 from sloth.applications.postgres import CLUSTERS, is_primary, is_replicated
 from sloth.applications.replication_status import find_non_streaming_replicas, select_servers
 from sloth.errors import ConnectError, KubernetesError
-from sloth.health.applications.rollouts import check_rollout, select_live_pods
-from sloth.health.applications.rules import JOB_FAILED, build_workload_finding
+from sloth.health.applications.failing_rollout_checks import check_rollout, select_live_pods
+from sloth.health.applications.site_and_deploy_checks import JOB_FAILED, build_workload_finding
 from sloth.health.logs.error_rates import Failure, LogAnalysis
-from sloth.health.logs.timestamps import parse_log
+from sloth.health.logs.parse_timestamped_log import parse_log
 from sloth.kube import ApiError
 from sloth.kube.wire import Object, Request, ok
-from sloth.kube.workloads.job_runs import measure_hung_run_age
+from sloth.kube.workloads.find_hung_and_outdated_runs import measure_hung_run_age
 from sloth.kube.workloads.log_lines import LogOptions
 from sloth.kube.workloads.object_health import list_container_statuses, list_crash_looping, read_state
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.problems import is_problem
-from sloth.kube.workloads.view import Map, number, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, number, part, parts, text
+from sloth.kube.workloads.unhealthy_state_to_finding import is_problem
 from sloth.model.finding import Finding, Part
 from sloth.model.replicated_volumes import INSTANCE_OF
 from sloth.model.severity import Severity

@@ -21,8 +21,8 @@ from sloth.health.logs.error_lines import (
     normalize_line,
 )
 from sloth.health.logs.known_errors import identify_known_error, is_connection_failure, is_refused_login, is_telemetry
-from sloth.health.logs.timestamps import DatedLine
-from sloth.kube.workloads.view import Map, part, text
+from sloth.health.logs.parse_timestamped_log import DatedLine
+from sloth.kube.workloads.typed_view_base import Map, part, text
 
 PROBES = ("readinessProbe", "livenessProbe", "startupProbe")
 _WINDOW = 200  # requests that are judged

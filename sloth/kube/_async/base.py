@@ -201,7 +201,7 @@ class AsyncBase:
         return answer or await self.transport.answer(request, self.plan)
 
     async def _find_losses(self, request: Request) -> tuple[Loss, ...]:
-        from sloth.kube.losses.requests import find_request_losses
+        from sloth.kube.losses.find_api_request_losses import find_request_losses
 
         quiet = self.part_of(self.plan)
         quiet.on_loss = None  # its dry run would be judged in turn

@@ -20,20 +20,20 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import UsageError
 from sloth.kube._async.streams import AsyncStreams
-from sloth.kube.api import Select
+from sloth.kube.selectors_patches_and_pages import Select
 
 if TYPE_CHECKING:
     from sloth.kube._async.maintenance import AsyncMaintenance
     from sloth.kube._async.manifests import AsyncManifests
     from sloth.kube._async.rollout import AsyncRollout
-    from sloth.kube.api import Propagation, Selector
-    from sloth.kube.applying.schemas import Schema
+    from sloth.kube.applying.openapi_schemas import Schema
     from sloth.kube.resource import Resource
+    from sloth.kube.selectors_patches_and_pages import Propagation, Selector
     from sloth.kube.streams.file_copy import Copied
     from sloth.kube.wire import Object
     from sloth.kube.workloads.deleting import How, Target
     from sloth.kube.workloads.log_lines import LogLine, LogOptions, Source
-    from sloth.kube.workloads.permissions import Rights
+    from sloth.kube.workloads.parse_user_permissions import Rights
     from sloth.kube.workloads.triage import Triage
     from sloth.kube.workloads.user_info import User
     from sloth.kube.workloads.wait_conditions import Until

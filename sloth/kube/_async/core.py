@@ -11,7 +11,10 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from sloth.errors import SlothError
 from sloth.kube._async.base import AsyncBase
 from sloth.kube._async.transport import Body
-from sloth.kube.api import (
+from sloth.kube.convert_secret_string_data import fold_string_data, list_string_data_paths
+from sloth.kube.faults import ApiError
+from sloth.kube.resource import Resource
+from sloth.kube.selectors_patches_and_pages import (
     EVERY,
     PAGE,
     PATCHES,
@@ -25,9 +28,6 @@ from sloth.kube.api import (
     parse_list_page,
     resolve_single_namespace,
 )
-from sloth.kube.faults import ApiError
-from sloth.kube.resource import Resource
-from sloth.kube.secret_data import fold_string_data, list_string_data_paths
 from sloth.kube.tasks import alarm, sleep, together
 from sloth.kube.wire import APPLY_PATCH, JSON, SILENCE, Object, Pause, Request, document, dumps, ok
 from sloth.kube.write_listener import WRITE_LISTENER
@@ -139,7 +139,7 @@ class AsyncCore(AsyncBase):
         >>> [pod["metadata"]["name"] async for pod in client.each("pods", "*", labels="app=web")]
         ['web-0']
         """
-        from sloth.kube.lazy_list import decode_page_lazily
+        from sloth.kube.decode_list_pages_lazily import decode_page_lazily
 
         token = ""
         while True:
@@ -260,7 +260,7 @@ class AsyncCore(AsyncBase):
 
     async def _write(self, method: str, path: str, query: tuple[tuple[str, str], ...], form: str, content: object) -> Object:
         """Send an object or a patch. Raises UsageError if it would store a mask as a value."""
-        from sloth.kube.masked_values import refuse_masked_request
+        from sloth.kube.refuse_masked_writes import refuse_masked_request
 
         request = Request(method, path, query, {"Content-Type": form}, dumps(content))
         await self.run(refuse_masked_request(request, content))

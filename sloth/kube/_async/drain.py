@@ -40,8 +40,8 @@ from sloth.kube.workloads.drain_rules import (
 from sloth.kube.workloads.object_relations import controller, selects
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.triage import Triage, find_owning_daemon_sets, triage
-from sloth.model.event import Activity
 from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION
+from sloth.model.progress_event_types import Activity
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import UsageError
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import EventSubject, sort_by_last_seen, wanted
+from sloth.kube.workloads.filter_and_format_events import EventSubject, sort_by_last_seen, wanted
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.api import Selector, resolve_single_namespace
 from sloth.kube.resource import EVERYWHERE
+from sloth.kube.selectors_patches_and_pages import Selector, resolve_single_namespace
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object, Request
 from sloth.kube.workloads.log_lines import ALL, MAX_FOLLOWED_LOGS, LogOptions, Source, containers, select_pods_with_logs

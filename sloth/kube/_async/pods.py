@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.streams import pod_requests
-from sloth.kube.streams.handshake import Upgrade
 from sloth.kube.streams.pod_requests import ExecOptions, choose_best_pod, selector
+from sloth.kube.streams.websocket_handshake import Upgrade
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_relations import default_container
 

@@ -14,7 +14,7 @@ from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.revisions import Revision
 from sloth.kube.workloads.rollout_status import Progress, progress, unfinished_rollout_error
-from sloth.model.event import Activity
+from sloth.model.progress_event_types import Activity
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore

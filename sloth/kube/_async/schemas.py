@@ -6,9 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.schema_findings import Checked, checked, collect_crd_schemas
-from sloth.kube.applying.schemas import (
+from sloth.kube.applying.openapi_schemas import (
     Schema,
     SchemaCache,
     Schemas,
@@ -16,6 +14,8 @@ from sloth.kube.applying.schemas import (
     index_schemas_by_kind,
     strip_descriptions,
 )
+from sloth.kube.applying.parse_manifests import Manifest
+from sloth.kube.applying.report_schema_violations import Checked, checked, collect_crd_schemas
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Request, document
 

@@ -13,10 +13,10 @@ from sloth.kube.tasks import aside
 if TYPE_CHECKING:
     from sloth.kube.streams.file_copy import Copied, Progress
     from sloth.kube.streams.listener import Listener
+    from sloth.kube.streams.pod_port_connection import AsyncTunnel
     from sloth.kube.streams.pod_requests import ExecOptions
     from sloth.kube.streams.process import Done, Source
     from sloth.kube.streams.process_async import AsyncProcess
-    from sloth.kube.streams.tunnel import AsyncTunnel
 
 
 class AsyncStreams(AsyncCore):
@@ -159,9 +159,9 @@ class AsyncStreams(AsyncCore):
         b'HTTP/1.1 401'
         """
         from sloth.kube._async.pods import find_pod, port_request
-        from sloth.kube.streams.port_protocol import Port
+        from sloth.kube.streams.pod_port_connection import AsyncTunnel
+        from sloth.kube.streams.port_forward_protocol import Port
         from sloth.kube.streams.session_async import opened
-        from sloth.kube.streams.tunnel import AsyncTunnel
 
         found = await find_pod(self, pod, namespace)
         request = await port_request(self, found["metadata"]["name"], number, namespace)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import JSON, Object, Request, dumps
-from sloth.kube.workloads.permissions import Rights, parse_permissions
+from sloth.kube.workloads.parse_user_permissions import Rights, parse_permissions
 from sloth.kube.workloads.user_info import User, parse_token_review, parse_user_info
 from sloth.model.secret import Secret
 

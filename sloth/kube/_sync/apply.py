@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, raise_all
 from sloth.kube._sync.plan import apply_object, optional, read_live
-from sloth.kube.api import Propagation
+from sloth.kube.applying.apply_set_members import Entry, parent
 from sloth.kube.applying.field_takeover import build_ownership_patch, moved
-from sloth.kube.applying.inventory import Entry, parent
-from sloth.kube.applying.plan import ApplySet, Change, Plan, build_inventory_entry
+from sloth.kube.applying.plan_types import ApplySet, Change, Plan, build_inventory_entry
 from sloth.kube.faults import ApiError
-from sloth.kube.losses.stateful_sets import LEFT_BY, find_ordinal, is_orphaned_to_recreate
+from sloth.kube.losses.stateful_set_pvc_deletion import LEFT_BY, find_ordinal, is_orphaned_to_recreate
 from sloth.kube.resource import Resource
+from sloth.kube.selectors_patches_and_pages import Propagation
 from sloth.kube.threads import outcomes, sleep
 from sloth.kube.wire import Object
 

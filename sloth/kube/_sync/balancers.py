@@ -10,9 +10,9 @@ from sloth.kube.faults import ApiError
 from sloth.kube.threads import sleep
 from sloth.kube.workloads import balancer_targets as targets
 from sloth.kube.workloads.drain_rules import Rules, Say
-from sloth.kube.workloads.view import Map
-from sloth.model.event import Activity
+from sloth.kube.workloads.typed_view_base import Map
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL
+from sloth.model.progress_event_types import Activity
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core

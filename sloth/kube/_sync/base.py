@@ -202,7 +202,7 @@ class Base:
         return answer or self.transport.answer(request, self.plan)
 
     def _find_losses(self, request: Request) -> tuple[Loss, ...]:
-        from sloth.kube.losses.requests import find_request_losses
+        from sloth.kube.losses.find_api_request_losses import find_request_losses
 
         quiet = self.part_of(self.plan)
         quiet.on_loss = None  # its dry run would be judged in turn

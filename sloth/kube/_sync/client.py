@@ -21,20 +21,20 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import UsageError
 from sloth.kube._sync.streams import Streams
-from sloth.kube.api import Select
+from sloth.kube.selectors_patches_and_pages import Select
 
 if TYPE_CHECKING:
     from sloth.kube._sync.maintenance import Maintenance
     from sloth.kube._sync.manifests import Manifests
     from sloth.kube._sync.rollout import Rollout
-    from sloth.kube.api import Propagation, Selector
-    from sloth.kube.applying.schemas import Schema
+    from sloth.kube.applying.openapi_schemas import Schema
     from sloth.kube.resource import Resource
+    from sloth.kube.selectors_patches_and_pages import Propagation, Selector
     from sloth.kube.streams.file_copy import Copied
     from sloth.kube.wire import Object
     from sloth.kube.workloads.deleting import How, Target
     from sloth.kube.workloads.log_lines import LogLine, LogOptions, Source
-    from sloth.kube.workloads.permissions import Rights
+    from sloth.kube.workloads.parse_user_permissions import Rights
     from sloth.kube.workloads.triage import Triage
     from sloth.kube.workloads.user_info import User
     from sloth.kube.workloads.wait_conditions import Until

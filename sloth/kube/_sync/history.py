@@ -11,7 +11,9 @@ from typing import TYPE_CHECKING
 from sloth.errors import ConnectError
 from sloth.kube._sync.access import who_am_i
 from sloth.kube._sync.apply import carry_out
-from sloth.kube.applying.history import (
+from sloth.kube.applying.apply_set_members import Entry
+from sloth.kube.applying.plan_types import ApplySet, Plan
+from sloth.kube.applying.rollback_history import (
     MAX_STORED_APPLIES,
     Kept,
     Note,
@@ -22,15 +24,13 @@ from sloth.kube.applying.history import (
     pieces,
     selector,
 )
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.plan import ApplySet, Plan
 from sloth.kube.faults import ApiError
 from sloth.kube.wire import Object
-from sloth.model.author import find_author
+from sloth.model.identify_change_author import find_author
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
-    from sloth.kube.applying.redact_secrets import Seal
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
 
 
 def recorded(

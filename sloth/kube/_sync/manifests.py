@@ -12,17 +12,17 @@ from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.history import history, recorded
 from sloth.kube._sync.plan import make_plan, read_live
 from sloth.kube._sync.wait import wait_current
+from sloth.kube.applying.apply_set_members import Entry
 from sloth.kube.applying.data_loss_consent import refuse_recreation_losses
-from sloth.kube.applying.history import Kept, Note, objects, select_stored_apply
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.proposal import Given, Proposal, read_given_manifests
+from sloth.kube.applying.manifests_api_types import Given, Proposal, read_given_manifests
+from sloth.kube.applying.plan_types import ApplySet
+from sloth.kube.applying.rollback_history import Kept, Note, objects, select_stored_apply
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
-    from sloth.kube.applying.redact_secrets import Seal
-    from sloth.kube.applying.schema_findings import Checked
-    from sloth.kube.applying.schemas import SchemaCache
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
+    from sloth.kube.applying.openapi_schemas import SchemaCache
+    from sloth.kube.applying.report_schema_violations import Checked
     from sloth.kube.wire import Object
 
 

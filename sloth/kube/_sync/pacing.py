@@ -11,9 +11,9 @@ from sloth.kube.threads import sleep
 from sloth.kube.wire import Object
 from sloth.kube.workloads.drain_rules import Rules, Say
 from sloth.kube.workloads.eviction_pacing import REPLICATED, Replicas, find_controller_uid, is_serving, last_replica_error
+from sloth.kube.workloads.find_pod_workload import find_workload, format_key
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.owners import find_workload, format_key
-from sloth.model.event import Activity
+from sloth.model.progress_event_types import Activity
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.errors import SlothError, UsageError, raise_all
+from sloth.kube.applying.apply_set_members import KEEP, PART_OF, Entry, compute_apply_set_id, has_keep_annotation, members
 from sloth.kube.applying.bulk_reads import build_page_request, find_targets_on_page, groups
 from sloth.kube.applying.data_loss_consent import add_losses
 from sloth.kube.applying.field_diff import diff_objects, fingerprint_change
@@ -20,10 +21,9 @@ from sloth.kube.applying.field_takeover import (
     others,
     patch,
 )
-from sloth.kube.applying.inventory import KEEP, PART_OF, Entry, compute_apply_set_id, has_keep_annotation, members
-from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
 from sloth.kube.applying.noop_detection import unchanged
-from sloth.kube.applying.plan import ApplySet, Change, Plan, build_inventory_entry, stage
+from sloth.kube.applying.parse_manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.plan_types import ApplySet, Change, Plan, build_inventory_entry, stage
 from sloth.kube.applying.planned_object import (
     PlannedObject,
     build_object_to_apply,
@@ -37,7 +37,7 @@ from sloth.kube.faults import ApiError
 from sloth.kube.losses import Loss, find_losses
 from sloth.kube.resource import Resource
 from sloth.kube.threads import outcomes
-from sloth.kube.well_known import KINDS_WITH_CONTENT
+from sloth.kube.well_known_annotations_kinds import KINDS_WITH_CONTENT
 from sloth.kube.wire import Object
 
 if TYPE_CHECKING:

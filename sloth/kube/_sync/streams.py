@@ -14,9 +14,9 @@ from sloth.kube.threads import aside
 if TYPE_CHECKING:
     from sloth.kube.streams.file_copy import Copied, Progress
     from sloth.kube.streams.forwarder import Forwarder
+    from sloth.kube.streams.pod_port_connection import Tunnel
     from sloth.kube.streams.pod_requests import ExecOptions
     from sloth.kube.streams.process import Done, Process, Source
-    from sloth.kube.streams.tunnel import Tunnel
 
 
 class Streams(Core):
@@ -159,9 +159,9 @@ class Streams(Core):
         b'HTTP/1.1 401'
         """
         from sloth.kube._sync.pods import find_pod, port_request
-        from sloth.kube.streams.port_protocol import Port
+        from sloth.kube.streams.pod_port_connection import Tunnel
+        from sloth.kube.streams.port_forward_protocol import Port
         from sloth.kube.streams.session import opened
-        from sloth.kube.streams.tunnel import Tunnel
 
         found = find_pod(self, pod, namespace)
         request = port_request(self, found["metadata"]["name"], number, namespace)

@@ -6,9 +6,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
-from sloth.kube.api import format_label_selector
-from sloth.kube.kstatus import Health, health
+from sloth.kube.object_readiness import Health, health
 from sloth.kube.resource import Resource
+from sloth.kube.selectors_patches_and_pages import format_label_selector
 from sloth.kube.threads import sleep
 from sloth.kube.wire import Object
 from sloth.kube.workloads.deleting import Target, build_not_deleted_error

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TypeAlias
 
-from sloth.kube.api import PAGE
 from sloth.kube.resource import Resource
+from sloth.kube.selectors_patches_and_pages import PAGE
 from sloth.kube.wire import Answer, Object, Request, loads
 
 MIN_OBJECTS_TO_LIST = 8  # objects of one kind and namespace from which on a list is cheaper than single reads

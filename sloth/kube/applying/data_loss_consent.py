@@ -6,10 +6,10 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.plan import Change, Plan
+from sloth.kube.applying.plan_types import Change, Plan
 from sloth.kube.generator_calls import Call
 from sloth.kube.losses import Loss, Write, find_all_losses
-from sloth.kube.losses.loss import Action
+from sloth.kube.losses.write_and_loss_types import Action
 from sloth.kube.merge_patch import apply_merge_patch
 
 _WRITES: dict[str, Action] = {"change": "change", "recreate": "recreate", "delete": "delete"}

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from sloth.kube.convert_secret_string_data import fold_string_data
 from sloth.kube.merge_patch import is_json_equal
-from sloth.kube.secret_data import fold_string_data
 from sloth.kube.wire import Object
 from sloth.model.redaction import redact_field
 

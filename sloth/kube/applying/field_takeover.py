@@ -16,8 +16,9 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
+from sloth.kube.applying.drop_stale_union_defaults import find_stale_union_fields
 from sloth.kube.applying.field_diff import is_secret
-from sloth.kube.applying.managed_fields import (
+from sloth.kube.applying.managed_field_set_operations import (
     covers_path,
     intersect_field_sets,
     remove_fields,
@@ -25,10 +26,9 @@ from sloth.kube.applying.managed_fields import (
     subtract_field_set,
     unite_field_sets,
 )
-from sloth.kube.applying.union_fields import find_stale_union_fields
 from sloth.kube.faults import ApiError, Cause
 from sloth.kube.resource import Resource
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import JSON_PATCH, Object, Request, dumps
 
 NOBODY = ""

@@ -16,12 +16,9 @@ from typing import Any
 import msgspec
 
 from sloth.errors import ConfigError, KubernetesError
-from sloth.files.msgspec_types import prepare
-from sloth.kube.applying.field_diff import Field, is_secret
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.plan import ApplySet, Change, Plan
-from sloth.kube.applying.redact_secrets import (
+from sloth.files.msgspec_thread_safety import prepare
+from sloth.kube.applying.apply_set_members import Entry
+from sloth.kube.applying.extract_and_encrypt_secrets import (
     Seal,
     decrypt_json,
     encrypt_json,
@@ -29,6 +26,9 @@ from sloth.kube.applying.redact_secrets import (
     mask_secret_values,
     restore_secret_values,
 )
+from sloth.kube.applying.field_diff import Field, is_secret
+from sloth.kube.applying.parse_manifests import Manifest
+from sloth.kube.applying.plan_types import ApplySet, Change, Plan
 from sloth.kube.losses import Loss
 from sloth.model.redaction import find_secrets
 

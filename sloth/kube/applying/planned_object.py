@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from sloth.errors import UsageError
+from sloth.kube.applying.apply_set_members import PART_OF, compute_apply_set_id
+from sloth.kube.applying.drop_stale_union_defaults import use_live_alternatives, use_manifest_alternatives
 from sloth.kube.applying.field_diff import Field, diff_objects, fingerprint_change, is_secret
 from sloth.kube.applying.field_takeover import NOBODY, left
-from sloth.kube.applying.inventory import PART_OF, compute_apply_set_id
-from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
-from sloth.kube.applying.plan import Action, ApplySet, Change, build_inventory_entry
-from sloth.kube.applying.union_fields import use_live_alternatives, use_manifest_alternatives
-from sloth.kube.masked_values import refuse_masks
+from sloth.kube.applying.parse_manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.plan_types import Action, ApplySet, Change, build_inventory_entry
+from sloth.kube.convert_secret_string_data import fold_string_data, restore_string_data
+from sloth.kube.refuse_masked_writes import refuse_masks
 from sloth.kube.resource import Resource
-from sloth.kube.secret_data import fold_string_data, restore_string_data
 from sloth.kube.wire import JSON, Object, Request, dumps
 
 

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from sloth.errors import KubernetesError
 from sloth.kube.applying.field_diff import diff_objects
 from sloth.kube.applying.field_positions import parse_field_path
-from sloth.kube.applying.manifests import Manifest
+from sloth.kube.applying.parse_manifests import Manifest
 from sloth.kube.faults import ApiError, Cause, ImmutableFields
 from sloth.kube.losses import Loss
-from sloth.kube.well_known import KINDS_WITH_CONTENT
+from sloth.kube.well_known_annotations_kinds import KINDS_WITH_CONTENT
 from sloth.kube.wire import Object
 from sloth.model.redaction import redact
 

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from sloth.files.atomic_write import replace_file
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 
 
 class SchemasFile:

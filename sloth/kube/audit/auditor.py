@@ -15,12 +15,12 @@ from datetime import UTC, datetime
 from typing import Any
 
 from sloth.errors import SlothError
-from sloth.kube.audit.identity import identity
+from sloth.kube.audit.identity_from_credentials import identity
 from sloth.kube.audit.journal import Journal
 from sloth.kube.request import is_dry_run
 from sloth.kube.telemetry.observer import About, Begun, Outcome
-from sloth.model.author import find_author, person
-from sloth.model.internal_requests import IS_PROBE
+from sloth.model.exclude_from_audit_log import IS_PROBE
+from sloth.model.identify_change_author import find_author, person
 
 __all__ = ["Auditor", "describe", "person", "result_of"]
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import msgspec
 
-from sloth.files.msgspec_types import prepare
+from sloth.files.msgspec_thread_safety import prepare
 from sloth.files.path_exists import is_dir
 from sloth.kube.audit.hash_chain import START, ZERO_HASH, ChainPosition
 

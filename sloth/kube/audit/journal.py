@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 from sloth.kube.audit import files
 from sloth.kube.audit.files import Head
 from sloth.kube.audit.hash_chain import ChainPosition, build_torn_line_entry, sealed, verify_line_hash

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from sloth.model.internal_requests import IS_BOOKKEEPING
+from sloth.model.exclude_from_audit_log import IS_BOOKKEEPING
 
 if TYPE_CHECKING:
     from sloth.kube.telemetry.observer import About, Begun

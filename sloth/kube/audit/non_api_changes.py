@@ -12,7 +12,7 @@ from typing import Any
 
 from sloth.errors import SlothError, StateError
 from sloth.kube.audit.journal import Journal
-from sloth.model.author import find_author
+from sloth.model.identify_change_author import find_author
 
 SUFFIX = ".sloth.dev"  # of their kinds
 _EMPTY = dict.fromkeys(("cluster", "server", "namespace", "subresource", "path", "plan"), "")

@@ -13,7 +13,7 @@ from typing import Any, BinaryIO, NamedTuple
 import msgspec
 
 from sloth.errors import StateError
-from sloth.files.folders import folder_exists
+from sloth.files.directory_helpers import folder_exists
 from sloth.files.path_exists import is_file
 from sloth.kube.audit import files
 from sloth.kube.audit.hash_chain import ChainPosition, Finding, Verifier, verify_line_hash

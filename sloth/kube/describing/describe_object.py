@@ -7,21 +7,21 @@ from collections.abc import Callable
 from datetime import datetime
 
 from sloth.kube import ApiError, Client, Resource
+from sloth.kube.applying.extract_and_encrypt_secrets import HIDDEN, mask_secret_values
 from sloth.kube.applying.field_diff import is_secret
-from sloth.kube.applying.redact_secrets import HIDDEN, mask_secret_values
-from sloth.kube.describing import network, other_kinds
+from sloth.kube.describing import other_kinds, services_ingresses_policies
 from sloth.kube.describing.description_blocks import Text, omit_keys
 from sloth.kube.describing.nodes import describe_node
 from sloth.kube.describing.pods import describe_pod
 from sloth.kube.describing.related_objects import RelatedObjects, read_related_objects
 from sloth.kube.describing.workloads import describe_cron_job, describe_workload
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import EVENT_COLUMNS, format_event_row
+from sloth.kube.workloads.filter_and_format_events import EVENT_COLUMNS, format_event_row
+from sloth.kube.workloads.find_pod_workload import is_controlled_by
 from sloth.kube.workloads.object_health import RESTARTING, list_crash_looping, read_state
-from sloth.kube.workloads.owners import is_controlled_by
 from sloth.kube.workloads.times import format_age
-from sloth.kube.workloads.view import part, parts
+from sloth.kube.workloads.typed_view_base import part, parts
 from sloth.model.text_formatting import pluralize
 
 _MAX_SHOWN_EVENTS = 20  # events, the latest
@@ -34,13 +34,13 @@ _DESCRIBERS_BY_KIND: dict[tuple[str, str], Callable[[Object, RelatedObjects, Tex
     ("", "ReplicationController"): describe_workload,
     ("", "ResourceQuota"): other_kinds.describe_quota,
     ("", "Secret"): other_kinds.describe_secret,
-    ("", "Service"): network.describe_service,
+    ("", "Service"): services_ingresses_policies.describe_service,
     **{("apps", kind): describe_workload for kind in ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")},
     ("batch", "CronJob"): describe_cron_job,
     ("batch", "Job"): describe_workload,
     ("certificates.k8s.io", "CertificateSigningRequest"): other_kinds.describe_signing_request,
-    ("networking.k8s.io", "Ingress"): network.describe_ingress,
-    ("networking.k8s.io", "NetworkPolicy"): network.describe_network_policy,
+    ("networking.k8s.io", "Ingress"): services_ingresses_policies.describe_ingress,
+    ("networking.k8s.io", "NetworkPolicy"): services_ingresses_policies.describe_network_policy,
     **{("rbac.authorization.k8s.io", kind): other_kinds.describe_role for kind in ("Role", "ClusterRole")},
     **{("rbac.authorization.k8s.io", kind): other_kinds.describe_binding for kind in ("RoleBinding", "ClusterRoleBinding")},
 }

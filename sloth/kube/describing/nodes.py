@@ -11,7 +11,7 @@ from sloth.kube.wire import Object
 from sloth.kube.workloads.pod_resources import sum_resource
 from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, format_percent, parse_quantity
 from sloth.kube.workloads.times import format_age
-from sloth.kube.workloads.view import Map
+from sloth.kube.workloads.typed_view_base import Map
 
 ROLE = "node-role.kubernetes.io/"
 

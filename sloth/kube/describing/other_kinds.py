@@ -8,7 +8,7 @@ from datetime import datetime
 from sloth.kube.describing.description_blocks import Link, Text, humanize_field_name, omit_keys
 from sloth.kube.describing.related_objects import RelatedObjects
 from sloth.kube.wire import Object
-from sloth.kube.workloads.view import Map, part, parts
+from sloth.kube.workloads.typed_view_base import Map, part, parts
 
 
 def describe_generic_object(item: Object, around: RelatedObjects, out: Text, now: datetime) -> None:

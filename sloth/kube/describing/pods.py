@@ -9,7 +9,7 @@ from sloth.kube.describing.description_blocks import Link, Text, flatten, humani
 from sloth.kube.describing.related_objects import RelatedObjects
 from sloth.kube.wire import Object
 from sloth.kube.workloads.times import format_age
-from sloth.kube.workloads.view import Map, part, parts
+from sloth.kube.workloads.typed_view_base import Map, part, parts
 
 _CONTAINERS = (
     ("Init container", "initContainers", "initContainerStatuses"),

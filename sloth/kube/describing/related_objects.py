@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from sloth.kube import ApiError
-from sloth.kube.api import format_label_selector
 from sloth.kube.generator_calls import Call, defer_to_client
+from sloth.kube.selectors_patches_and_pages import format_label_selector
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections import Counter
 from datetime import datetime
 
-from sloth.kube.api import format_label_selector
 from sloth.kube.describing.description_blocks import Text, omit_keys
 from sloth.kube.describing.pods import add_pod_template
 from sloth.kube.describing.related_objects import RelatedObjects
+from sloth.kube.selectors_patches_and_pages import format_label_selector
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.object_health import is_sick, read_state
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 
 _COUNTS = (
     ("updatedReplicas", "new"), ("readyReplicas", "ready"), ("availableReplicas", "available"),

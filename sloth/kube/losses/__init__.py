@@ -7,6 +7,6 @@ client can run them.
 """
 
 from sloth.kube.losses.find import find_all_losses, find_losses
-from sloth.kube.losses.loss import Loss, Write
+from sloth.kube.losses.write_and_loss_types import Loss, Write
 
 __all__ = ["Loss", "Write", "find_all_losses", "find_losses"]

@@ -10,10 +10,10 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping
 
 from sloth.kube.generator_calls import Call
-from sloth.kube.losses.loss import Loss, format_named_list, make_loss
+from sloth.kube.losses.cached_cluster_reader import Reader
 from sloth.kube.losses.object_properties import spec_of
-from sloth.kube.losses.reader import Reader
 from sloth.kube.losses.schema_violations import Violation, list_violations
+from sloth.kube.losses.write_and_loss_types import Loss, format_named_list, make_loss
 from sloth.kube.resource import Resource, format_object_key
 from sloth.kube.wire import Object
 

@@ -5,13 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from sloth.kube.api import Propagation
 from sloth.kube.generator_calls import Call
-from sloth.kube.losses.cascade import Cascade
-from sloth.kube.losses.concurrent_writers import WriterSearch
+from sloth.kube.losses.cached_cluster_reader import Reader
+from sloth.kube.losses.cascading_deletions import Cascade
+from sloth.kube.losses.concurrent_pvc_writers import WriterSearch
 from sloth.kube.losses.crd_changes import find_crd_change_losses
-from sloth.kube.losses.fields import SLOTH, find_field_losses, find_secret_key_losses, is_foreign_value
-from sloth.kube.losses.loss import Action, Loss, Write, format_named_list, make_loss
 from sloth.kube.losses.object_properties import (
     get_built_in_kind,
     is_custom,
@@ -21,24 +19,32 @@ from sloth.kube.losses.object_properties import (
     spec_of,
     uid_of,
 )
-from sloth.kube.losses.operators import (
+from sloth.kube.losses.operator_deleted_data import (
     find_dropped_database,
     find_finalizer_losses,
     find_operator_change_losses,
     find_operator_deletion_losses,
 )
-from sloth.kube.losses.reader import Reader
-from sloth.kube.losses.scaling import can_scale_lower, get_min_replicas, has_decreased_count, read_scale_target, simulate_scaling
-from sloth.kube.losses.stateful_sets import (
+from sloth.kube.losses.read_replica_counts import (
+    can_scale_lower,
+    get_min_replicas,
+    has_decreased_count,
+    read_scale_target,
+    simulate_scaling,
+)
+from sloth.kube.losses.removed_keys_and_fields import SLOTH, find_field_losses, find_secret_key_losses, is_foreign_value
+from sloth.kube.losses.stateful_set_pvc_deletion import (
     find_retention_losses,
     is_orphaned_to_recreate,
     read_adopted_claims,
     read_dropped_claims,
 )
 from sloth.kube.losses.volumes import describe_claim_deletion, describe_volume_deletion, find_reclaim_policy_losses, is_ephemeral
+from sloth.kube.losses.write_and_loss_types import Action, Loss, Write, format_named_list, make_loss
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.resource import format_object_title
-from sloth.kube.well_known import KINDS_WITH_CONTENT
+from sloth.kube.selectors_patches_and_pages import Propagation
+from sloth.kube.well_known_annotations_kinds import KINDS_WITH_CONTENT
 from sloth.kube.wire import Object
 
 _CLAIM = "PersistentVolumeClaim"

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 
 from sloth.kube.builtin_kinds import BY_NAME
 from sloth.kube.generator_calls import Call
-from sloth.kube.losses.loss import Loss, make_loss
+from sloth.kube.losses.cached_cluster_reader import Reader
 from sloth.kube.losses.object_properties import get_built_in_kind, namespace_of, owners_of, spec_of, uid_of
-from sloth.kube.losses.reader import Reader
+from sloth.kube.losses.write_and_loss_types import Loss, make_loss
 from sloth.kube.wire import Object
-from sloth.model.volume import get_reclaim_policy
+from sloth.model.local_volume_types import get_reclaim_policy
 
 
 def _get_reclaim_policy(volume: Object) -> str:

@@ -14,8 +14,8 @@ from google.protobuf.descriptor import Descriptor
 from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 
-from sloth.kube.protobuf.convert import Converter
 from sloth.kube.protobuf.descriptors import META, RUNTIME, load_descriptors
+from sloth.kube.protobuf.message_to_dict import Converter
 from sloth.kube.wire import Object
 
 MAGIC = b"k8s\x00"

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import SlothError, UsageError
 from sloth.kube._async.pods import port_request, targets
 from sloth.kube.faults import ApiError
-from sloth.kube.streams.port_protocol import Port
+from sloth.kube.streams.port_forward_protocol import Port
 from sloth.kube.streams.session_async import AsyncSession, opened
 
 if TYPE_CHECKING:

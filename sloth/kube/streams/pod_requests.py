@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.errors import KubernetesError
-from sloth.kube.api import format_label_selector
-from sloth.kube.kstatus import has_ready_condition
+from sloth.kube.object_readiness import has_ready_condition
 from sloth.kube.resource import Resource
+from sloth.kube.selectors_patches_and_pages import format_label_selector
 from sloth.kube.streams.exec_protocol import PROTOCOLS
-from sloth.kube.streams.handshake import Upgrade, build_upgrade_request
-from sloth.kube.streams.port_protocol import PROTOCOL
+from sloth.kube.streams.port_forward_protocol import PROTOCOL
+from sloth.kube.streams.websocket_handshake import Upgrade, build_upgrade_request
 from sloth.kube.wire import Object
 
 

@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from sloth.errors import ConnectError
-from sloth.kube.streams.handshake import Upgrade, verify_handshake
 from sloth.kube.streams.upgraded_socket import UpgradedSocket
 from sloth.kube.streams.websocket_channels import Channels, Piece
+from sloth.kube.streams.websocket_handshake import Upgrade, verify_handshake
 
 if TYPE_CHECKING:
     import httpx2

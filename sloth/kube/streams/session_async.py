@@ -9,10 +9,10 @@ from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sloth.errors import ConnectError
-from sloth.kube.streams.handshake import Upgrade
 from sloth.kube.streams.session import CLOSE_SECONDS, HIGH, Machine, protocol_of
 from sloth.kube.streams.upgraded_socket import CHUNK, enable_keepalive
 from sloth.kube.streams.websocket_channels import Piece
+from sloth.kube.streams.websocket_handshake import Upgrade
 
 if TYPE_CHECKING:
     import httpx2

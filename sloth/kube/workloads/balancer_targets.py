@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import is_node_ready
-from sloth.kube.workloads.view import Map, part, parts
+from sloth.kube.workloads.typed_view_base import Map, part, parts
 from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION, NO_BALANCERS_LABEL, TO_BE_DELETED
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from sloth.kube.kstatus import index_conditions
-from sloth.kube.workloads.object_state import WORKING, State
+from sloth.kube.object_readiness import index_conditions
+from sloth.kube.workloads.health_result_type import WORKING, State
 from sloth.kube.workloads.status_conventions import (
     build_state_from_condition,
     is_paused,
@@ -14,7 +14,7 @@ from sloth.kube.workloads.status_conventions import (
     list_maps,
     pick_worst_state,
 )
-from sloth.kube.workloads.view import Map, part, text
+from sloth.kube.workloads.typed_view_base import Map, part, text
 
 
 def _judge_argo_application(item: Map) -> State:

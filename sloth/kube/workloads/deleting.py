@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.errors import KubernetesError
-from sloth.kube.api import Propagation
 from sloth.kube.resource import Resource
+from sloth.kube.selectors_patches_and_pages import Propagation
 from sloth.kube.wire import Object
 
 

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
+from sloth.kube.workloads.find_pod_workload import find_workload
 from sloth.kube.workloads.object_relations import controller, selects
-from sloth.kube.workloads.owners import find_workload
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 
 OWN_WORKLOADS = ("deployments.apps", "statefulsets.apps")  # the kinds that `is_operator_managed` needs
 _BUILT_IN = (None, "v1", "apps/v1", "batch/v1")  # API versions of owners

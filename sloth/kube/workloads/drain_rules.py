@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from sloth.errors import KubernetesError
-from sloth.kube.api import Selector
 from sloth.kube.resource import format_object_key
+from sloth.kube.selectors_patches_and_pages import Selector
 from sloth.kube.workloads.disruption_budgets import BlockedPod
 from sloth.kube.workloads.triage import Allow, Triage
-from sloth.model.event import HeldPod, PodNote
+from sloth.model.progress_event_types import HeldPod, PodNote
 from sloth.model.text_formatting import pluralize
 
 Say = Callable[[str], None]

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import datetime
 
-from sloth.kube.kstatus import health, index_conditions
+from sloth.kube.object_readiness import health, index_conditions
 from sloth.kube.workloads import custom_kind_states
-from sloth.kube.workloads.object_state import FOREVER, NO_STATE, RECONCILING, STARTING, State
-from sloth.kube.workloads.object_state import Tone as Tone  # noqa: PLC0414  part of a verdict
+from sloth.kube.workloads.health_result_type import FOREVER, NO_STATE, RECONCILING, STARTING, State
+from sloth.kube.workloads.health_result_type import Tone as Tone  # noqa: PLC0414  part of a verdict
 from sloth.kube.workloads.status_conventions import build_state_from_condition, judge_by_conventions
 from sloth.kube.workloads.times import measure_age
-from sloth.kube.workloads.view import Map, number, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, number, part, parts, text
 
 Verdict = tuple[Tone, str]
 ENDED = ("Succeeded", "Failed")  # phases of a pod

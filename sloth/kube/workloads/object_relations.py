@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sloth.kube.wire import Object
-from sloth.model.node_selection import meets_requirement
+from sloth.model.match_affinity_and_taints import meets_requirement
 
 _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 

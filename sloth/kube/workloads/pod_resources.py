@@ -5,7 +5,7 @@ from __future__ import annotations
 from decimal import Decimal
 
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.kube.workloads.view import Map, parts
+from sloth.kube.workloads.typed_view_base import Map, parts
 
 
 def sum_resource(spec: Map, part: str, name: str) -> Decimal:

@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.kube.api import PatchKind, format_label_selector
 from sloth.kube.resource import Resource
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.selectors_patches_and_pages import PatchKind, format_label_selector
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_relations import controller
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.kstatus import index_conditions
+from sloth.kube.object_readiness import index_conditions
 
 Item = Mapping[str, Any]
 

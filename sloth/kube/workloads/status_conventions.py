@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Literal
 
-from sloth.kube.workloads.object_state import FOREVER, NO_STATE, RECONCILING, WORKING, State, Tone
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.health_result_type import FOREVER, NO_STATE, RECONCILING, WORKING, State, Tone
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 Meaning = Literal["failed", "impaired", "paused", "busy", "well", "ended", ""]
 

@@ -16,7 +16,7 @@ from decimal import Decimal
 
 from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.view import Field, Map, View, images, number, part, parts, text
+from sloth.kube.workloads.typed_view_base import Field, Map, View, images, number, part, parts, text
 from sloth.model.secret import Secret as Hidden
 
 _ROLE = "node-role.kubernetes.io/"

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.kstatus import index_conditions
+from sloth.kube.object_readiness import index_conditions
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
 from sloth.model.text_formatting import pluralize
@@ -54,7 +54,7 @@ def parse_wait_condition(text: str) -> WaitCondition:
 
 def _parse_jsonpath_condition(text: str) -> WaitCondition:
     """Parse `{.status.phase}=Running` or `.status.phase=Running`. Without a value, the field only has to exist."""
-    from sloth.kube.workloads.jsonpath import parse_relaxed_path
+    from sloth.kube.workloads.jsonpath_template_renderer import parse_relaxed_path
 
     text = text.strip("'\"") if text[:1] == text[-1:] and text[:1] in "'\"" else text
     path, sign, value = _split_path_and_value(text)
@@ -69,7 +69,7 @@ def _parse_jsonpath_condition(text: str) -> WaitCondition:
             raise UsageError(
                 "kube/wait-for", f"{path} does not select a single value", hint="name one field, or leave =VALUE out"
             )
-        from sloth.kube.workloads.jsonpath import format_value
+        from sloth.kube.workloads.jsonpath_template_renderer import format_value
 
         return bool(found) and format_value(found[0]) == value
 
@@ -77,7 +77,7 @@ def _parse_jsonpath_condition(text: str) -> WaitCondition:
 
 
 def _find_path_values(parts: Sequence[Any], item: Object) -> list[Any]:
-    from sloth.kube.workloads.jsonpath_walk import evaluate_path
+    from sloth.kube.workloads.evaluate_jsonpath import evaluate_path
 
     return [value for part in parts if isinstance(part, tuple) for value in evaluate_path(part, [item])]
 

@@ -6,13 +6,13 @@ import hashlib
 from shlex import quote
 from typing import Literal
 
-from sloth.contracts.artifact_delivery import deliver
+from sloth.contracts.artifact_install_steps import deliver
 from sloth.mesh.tailscale import release
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_step_types import Ask, Do, Put, Step
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Ask, Do, Put, Step
 from sloth.node_setup.file_templates import Texts
 from sloth.node_setup.packages import install_packages
 from sloth.node_setup.proxy_and_certificates import list_no_proxy_entries

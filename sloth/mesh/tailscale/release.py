@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 
 VERSION = "v1.102.5"
 FOLDER = "/usr/local/lib/sloth/tailscale"  # not in PATH: a host may have a Tailscale of its own

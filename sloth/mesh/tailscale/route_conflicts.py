@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
 from sloth.errors import ConnectError
-from sloth.mesh.layout import OWN, SHARED
+from sloth.mesh.interface_name_and_paths import OWN, SHARED
 from sloth.mesh.tailscale.node_steps import INTERFACE, SCRIPT
 from sloth.model.node import Node
-from sloth.model.step import Ask
+from sloth.model.node_step_types import Ask
 from sloth.model.text_formatting import make_printable
 from sloth.node_setup.file_templates import Texts
 

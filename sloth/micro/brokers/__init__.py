@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sloth.errors import ConfigError
-from sloth.micro.brokers.base import Broker, Message
+from sloth.micro.brokers.broker_protocol import Broker, Message
 from sloth.micro.brokers.memory import MemoryBroker
 from sloth.micro.loop_resources import resources
 

@@ -15,8 +15,8 @@ from nats.aio.msg import Msg
 from prometheus_client import Counter
 
 from sloth.kube.retry import Policy
-from sloth.micro.brokers import backlog, streams
-from sloth.micro.brokers.base import ID_HEADER, Failure, Message, Subscription
+from sloth.micro.brokers import in_memory_message_queue, jetstream_stream_setup
+from sloth.micro.brokers.broker_protocol import ID_HEADER, Failure, Message, Subscription
 from sloth.micro.brokers.nats_common import FAILURES, RESPONSE_SECONDS
 from sloth.micro.loop_resources import cancel, run_in_background, spawn_detached_task
 
@@ -33,7 +33,7 @@ class Puller:
     def __init__(self, subscription: Subscription, connect: Callable[[], Awaitable[Client]]) -> None:
         self._subscription, self._connect = subscription, connect
         self._attempts = subscription.delivery.attempts
-        self._ack_wait: float = streams.ACK_WAIT
+        self._ack_wait: float = jetstream_stream_setup.ACK_WAIT
         self._next_retry = 0.0  # on the monotonic clock
         self._running: dict[asyncio.Task[None], Msg] = {}
         self._kept = _KEPT.labels(subscription.group.partition(".")[0], subscription.topic)
@@ -46,7 +46,7 @@ class Puller:
             yield
         finally:
             if self._running:
-                await asyncio.wait(self._running, timeout=backlog.DRAIN_SECONDS)
+                await asyncio.wait(self._running, timeout=in_memory_message_queue.DRAIN_SECONDS)
             unfinished = dict(self._running)
             if unfinished:
                 group, topic = self._subscription.group, self._subscription.topic
@@ -57,27 +57,29 @@ class Puller:
                     await self._leave_consumer(list(unfinished.values()))
 
     async def _leave_consumer(self, unfinished: list[Msg]) -> None:
-        name = streams.build_consumer_name(self._subscription.group, self._subscription.topic)
+        name = jetstream_stream_setup.build_consumer_name(self._subscription.group, self._subscription.topic)
         manager = (await self._connect()).jetstream()
         if self._subscription.delivery.every_replica:
-            await manager.delete_consumer(streams.STREAM, name)
+            await manager.delete_consumer(jetstream_stream_setup.STREAM, name)
             return
         for delivered in unfinished:
             await self._send_acknowledgement(delivered, Msg.Ack.Nak)
         # If the next version has another broker, none of its pods can see these.
-        count = streams.count_waiting(await manager.consumer_info(streams.STREAM, name))
+        count = jetstream_stream_setup.count_waiting(await manager.consumer_info(jetstream_stream_setup.STREAM, name))
         if count:
             log.warning("%s: stopping while %d events wait; they need a replica with this handler and this broker", name, count)
 
     async def receive(self, client: Client) -> None:
         """Take messages until `stop` is set or the connection is lost."""
         group, topic = self._subscription.group, self._subscription.topic
-        consumer = await streams.create_consumer(client, group, topic, is_temporary=self._subscription.delivery.every_replica)
-        self._ack_wait = consumer.config.ack_wait or streams.ACK_WAIT
+        consumer = await jetstream_stream_setup.create_consumer(
+            client, group, topic, is_temporary=self._subscription.delivery.every_replica
+        )
+        self._ack_wait = consumer.config.ack_wait or jetstream_stream_setup.ACK_WAIT
         limit = consumer.config.max_deliver or 0
         if limit > 0:
             self._attempts = min(self._attempts, max(1, limit - _SPARE_DELIVERIES))
-        source = await client.jetstream().pull_subscribe_bind(consumer.name, streams.STREAM)
+        source = await client.jetstream().pull_subscribe_bind(consumer.name, jetstream_stream_setup.STREAM)
         self.ready.set()
         try:
             while client.is_connected and not self.stop.is_set():
@@ -120,7 +122,7 @@ class Puller:
         group, facts = self._subscription.group, delivered.metadata
         # Older publishers send no id.
         headers = {ID_HEADER: f"{facts.timestamp.timestamp():.0f}-{facts.sequence.stream}", **(delivered.headers or {})}
-        if unquote(headers.get(streams.HANDLER_HEADER, group)) != group:
+        if unquote(headers.get(jetstream_stream_setup.HANDLER_HEADER, group)) != group:
             return True
         message = Message(delivered.data, headers)
         if facts.num_delivered > self._attempts + _SPARE_DELIVERIES:  # it may be what kills the replicas
@@ -139,14 +141,14 @@ class Puller:
         # With another publisher's Nats-Msg-Id, the server would drop the copy as a duplicate.
         headers = {name: value for name, value in message.headers.items() if not name.lower().startswith("nats-")}
         headers |= {
-            streams.HANDLER_HEADER: quote(group),
-            streams.REASON_HEADER: quote(failure.reason)[:80],
-            streams.ATTEMPTS_HEADER: str(attempts),
-            streams.TIME_HEADER: f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
+            jetstream_stream_setup.HANDLER_HEADER: quote(group),
+            jetstream_stream_setup.REASON_HEADER: quote(failure.reason)[:80],
+            jetstream_stream_setup.ATTEMPTS_HEADER: str(attempts),
+            jetstream_stream_setup.TIME_HEADER: f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
         }
         try:
             async with asyncio.timeout(RESPONSE_SECONDS):
-                await streams.store_failed_event(await self._connect(), topic, Message(message.data, headers))
+                await jetstream_stream_setup.store_failed_event(await self._connect(), topic, Message(message.data, headers))
         except (*FAILURES, ValueError) as error:
             log.error("%s: cannot set the event %s %s aside, so it comes again: %r", group, topic, event_id, error)
             return False

@@ -7,8 +7,8 @@ from collections import defaultdict, deque
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from sloth.micro.brokers.backlog import Backlog, report_dropped
-from sloth.micro.brokers.base import BuiltInBroker, Message, Subscription
+from sloth.micro.brokers.broker_protocol import BuiltInBroker, Message, Subscription
+from sloth.micro.brokers.in_memory_message_queue import Backlog, report_dropped
 from sloth.micro.dropped_events import report_no_subscriber
 
 

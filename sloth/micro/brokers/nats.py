@@ -22,8 +22,8 @@ from nats.aio.msg import Msg
 
 from sloth.kube.retry import Policy
 from sloth.kube.tasks import sleep
-from sloth.micro.brokers import stream_maintenance, streams
-from sloth.micro.brokers.base import HANDLERS_VARIABLE, BuiltInBroker, Message, Subscription, parse_handlers
+from sloth.micro.brokers import jetstream_stream_setup, stream_maintenance
+from sloth.micro.brokers.broker_protocol import HANDLERS_VARIABLE, BuiltInBroker, Message, Subscription, parse_handlers
 from sloth.micro.brokers.jetstream_consumer import Puller
 from sloth.micro.brokers.nats_common import FAILURES, PREFIX, RESPONSE_SECONDS, check_message_size, flush_to_server
 from sloth.micro.brokers.queue_group import QueueMember
@@ -109,7 +109,7 @@ class NatsBroker(BuiltInBroker):
             )
             if self.has_jetstream:
                 self._checked_topics.clear()
-                await streams.prepare_stream(self._client)
+                await jetstream_stream_setup.prepare_stream(self._client)
             else:
                 await self._client.subscribe(f"{self._inbox}.>", cb=self._log_no_subscriber)
         except BaseException:
@@ -144,12 +144,14 @@ class NatsBroker(BuiltInBroker):
                 await flush_to_server(client)
 
     async def _store(self, client: Client, topic: str, message: Message) -> None:
-        check_message_size(client, message, spare=streams.FAILURE_HEADER_BYTES)
+        check_message_size(client, message, spare=jetstream_stream_setup.FAILURE_HEADER_BYTES)
         try:
             if topic not in self._checked_topics:
-                await streams.prepare_topic(client, topic, [group for group, wanted in self._handlers if wanted == topic])
+                await jetstream_stream_setup.prepare_topic(
+                    client, topic, [group for group, wanted in self._handlers if wanted == topic]
+                )
                 self._checked_topics.add(topic)
-            await streams.store_event(client, topic, message)
+            await jetstream_stream_setup.store_event(client, topic, message)
         except FAILURES as error:  # such as a full stream, which the caller's 503 does not name
             await self._note_problem(error)
             raise

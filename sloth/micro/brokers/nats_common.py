@@ -5,7 +5,7 @@ from __future__ import annotations
 from nats import errors
 from nats.aio.client import Client
 
-from sloth.micro.brokers.base import Message
+from sloth.micro.brokers.broker_protocol import Message
 
 PREFIX = "sloth.events."
 FAILURES = (errors.Error, OSError)

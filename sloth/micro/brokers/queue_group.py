@@ -10,8 +10,8 @@ from nats.aio.msg import Msg
 from nats.errors import NoRespondersError
 
 from sloth.kube.tasks import sleep
-from sloth.micro.brokers.backlog import Backlog
-from sloth.micro.brokers.base import Message, Subscription
+from sloth.micro.brokers.broker_protocol import Message, Subscription
+from sloth.micro.brokers.in_memory_message_queue import Backlog
 from sloth.micro.brokers.nats_common import PREFIX, RESPONSE_SECONDS, flush_to_server
 
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from nats.js import api
 
-from sloth.micro.brokers.base import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, parse_handlers
-from sloth.micro.brokers.streams import UNCLAIMED, build_consumer_name, read_owner
+from sloth.micro.brokers.broker_protocol import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, parse_handlers
+from sloth.micro.brokers.jetstream_stream_setup import UNCLAIMED, build_consumer_name, read_owner
 
 
 @dataclass(frozen=True)

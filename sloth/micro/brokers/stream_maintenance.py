@@ -13,7 +13,7 @@ from nats.js import JetStreamContext, api
 from nats.js.errors import NotFoundError
 from prometheus_client import Gauge
 
-from sloth.micro.brokers import streams
+from sloth.micro.brokers import jetstream_stream_setup
 from sloth.micro.brokers.nats_common import RESPONSE_SECONDS
 from sloth.micro.brokers.stranded_subscriptions import is_stranded
 
@@ -30,15 +30,15 @@ async def inspect_stream(client: Client) -> None:
     """Report subscriptions that are stranded or far behind, and delete old events that have never had a handler."""
     manager, now = client.jetstream(), datetime.now(UTC)
     overdue = {}
-    consumers = await streams.list_consumers(manager)
+    consumers = await jetstream_stream_setup.list_consumers(manager)
     _report_stranded(consumers)
     for consumer in consumers:
         if consumer.config.inactive_threshold:  # the server deletes it by itself
             continue
         age = now - (await _find_oldest_event_time(manager, consumer) or now)
-        if not consumer.name.startswith(streams.UNCLAIMED):
+        if not consumer.name.startswith(jetstream_stream_setup.UNCLAIMED):
             if age > _OVERDUE:
-                overdue[consumer.name] = streams.count_waiting(consumer)
+                overdue[consumer.name] = jetstream_stream_setup.count_waiting(consumer)
         elif age > _UNCLAIMED_AGE:
             count = await drop_events(client, consumer.name, before=now - _UNCLAIMED_AGE)
             if count:
@@ -54,7 +54,7 @@ async def inspect_stream(client: Client) -> None:
 def _report_stranded(consumers: list[api.ConsumerInfo]) -> None:
     _STRANDED_EVENTS.clear()
     for consumer in filter(is_stranded, consumers):
-        count = streams.count_waiting(consumer)
+        count = jetstream_stream_setup.count_waiting(consumer)
         _STRANDED_EVENTS.labels(consumer.name).set(count)
         text = "%s: %d events are kept for a handler that this version lacks: sloth explain micro/stranded-events"
         log.log(logging.ERROR if count else logging.WARNING, text, consumer.name, count)
@@ -62,10 +62,12 @@ def _report_stranded(consumers: list[api.ConsumerInfo]) -> None:
 
 async def _find_oldest_event_time(manager: JetStreamContext, consumer: api.ConsumerInfo) -> datetime | None:
     done = consumer.ack_floor if consumer.num_ack_pending else consumer.delivered
-    if not (done and streams.count_waiting(consumer)):
+    if not (done and jetstream_stream_setup.count_waiting(consumer)):
         return None
     try:
-        stored = await manager.get_msg(streams.STREAM, done.stream_seq + 1, consumer.config.filter_subject or ">", next=True)
+        stored = await manager.get_msg(
+            jetstream_stream_setup.STREAM, done.stream_seq + 1, consumer.config.filter_subject or ">", next=True
+        )
     except NotFoundError:
         return None
     return stored.time
@@ -73,7 +75,7 @@ async def _find_oldest_event_time(manager: JetStreamContext, consumer: api.Consu
 
 async def drop_events(client: Client, consumer: str, *, before: datetime) -> int:
     """Acknowledge a consumer's events older than `before`, and count them. Unlike a purge, this spares other consumers."""
-    source = await client.jetstream().pull_subscribe_bind(consumer, streams.STREAM)
+    source = await client.jetstream().pull_subscribe_bind(consumer, jetstream_stream_setup.STREAM)
     count = 0
     try:
         while True:

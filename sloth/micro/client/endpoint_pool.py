@@ -12,10 +12,10 @@ from sloth.errors import SlothError
 from sloth.kube.retry import Policy
 from sloth.micro.actions import Request
 from sloth.micro.client import metrics
-from sloth.micro.client.transport import Transport, TransportError
+from sloth.micro.client.transport_protocol import Transport, TransportError
 from sloth.micro.loop_resources import resources
 from sloth.micro.registries import Endpoint, Registry
-from sloth.micro.routes import READY_PATH
+from sloth.micro.route_types_and_checks import READY_PATH
 
 log = logging.getLogger("sloth.micro")
 CHECK_SECONDS = 1.0  # between two rounds of health checks

@@ -13,7 +13,7 @@ from aiohttp.connector import Connection
 from yarl import URL
 
 from sloth.micro.actions import Request
-from sloth.micro.client.transport import (
+from sloth.micro.client.transport_protocol import (
     CONNECT_SECONDS,
     IDLE_SECONDS,
     Closed,

@@ -23,7 +23,7 @@ from h2.exceptions import ProtocolError
 from h2.settings import SettingCodes
 
 from sloth.micro.actions import Request
-from sloth.micro.client.transport import (
+from sloth.micro.client.transport_protocol import (
     CONNECT_SECONDS,
     IDLE_SECONDS,
     Response,

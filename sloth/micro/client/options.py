@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping
 from ssl import SSLContext
 from typing import TypedDict
 
-from sloth.micro.client.breaker import Breaker
-from sloth.micro.client.transport import Transport
+from sloth.micro.client.circuit_breaker import Breaker
+from sloth.micro.client.transport_protocol import Transport
 from sloth.micro.codecs import Codec
 from sloth.micro.registries import Registry
 

@@ -7,10 +7,10 @@ from functools import cache, partial
 from typing import Any, TypeVar, Unpack, cast
 
 from sloth.micro.actions import Action, ServiceLike
-from sloth.micro.client.calls import Method
+from sloth.micro.client.call_with_retries import Method
 from sloth.micro.client.options import ClientOptions
-from sloth.micro.client.streams import read_stream
-from sloth.micro.client.target import Target
+from sloth.micro.client.read_websocket_stream import read_stream
+from sloth.micro.client.resolve_endpoint_pool import Target
 from sloth.micro.threads import is_blocking, is_in_handler_thread, run_async
 from sloth.micro.unawaited_calls import PendingCall, detect_missing_await
 

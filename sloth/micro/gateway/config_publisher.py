@@ -16,14 +16,14 @@ import msgspec
 
 from sloth.errors import ConfigError
 from sloth.micro.gateway.cache import ResponseCache, serve_cache
-from sloth.micro.gateway.docs import build_docs_pages
-from sloth.micro.gateway.envoy import clusters, common, guards, listeners
+from sloth.micro.gateway.envoy import common, listeners, token_and_role_filters, upstream_clusters
 from sloth.micro.gateway.envoy.common import GatewayLayout, Message
 from sloth.micro.gateway.envoy.routes import route_configuration
-from sloth.micro.gateway.pod import BOOTSTRAP
-from sloth.micro.gateway.route_claims import Table
+from sloth.micro.gateway.merged_openapi_docs import build_docs_pages
+from sloth.micro.gateway.pod_arguments_and_mounts import BOOTSTRAP
+from sloth.micro.gateway.resolve_route_conflicts import Table
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.routes import parse_rate, parse_size
+from sloth.micro.route_types_and_checks import parse_rate, parse_size
 
 Endpoints = Mapping[str, Sequence[tuple[str, int]]]
 """By service, and by `service@version`."""
@@ -91,14 +91,14 @@ class Publisher:
         for service, versions in routed:
             keys = [f"{service}@{version}" for version in versions] or [service]
             addresses = sorted({address for key in keys for address in endpoints.get(key, ())})
-            self._services[service, versions] = clusters.service_cluster(service, addresses, settings.breaker, versions)
+            self._services[service, versions] = upstream_clusters.service_cluster(service, addresses, settings.breaker, versions)
 
     async def _write_clusters(self, settings: GatewaySettings) -> None:
-        layout, own = self._place, clusters.build_internal_clusters(self._place, settings)
+        layout, own = self._place, upstream_clusters.build_internal_clusters(self._place, settings)
         if any("transport_socket" in each for each in own) and not (layout.folder / common.TRUSTED_CAS).exists():
             replace_file(layout.folder / common.TRUSTED_CAS, _read_system_ca_bundle())
         if self.is_ready:
-            own.append(clusters.socket_cluster(common.READY_CLUSTER, layout.admin_socket))
+            own.append(upstream_clusters.socket_cluster(common.READY_CLUSTER, layout.admin_socket))
         await self._write(common.CLUSTERS, [*own, *(self._services[name] for name in sorted(self._services))])
 
     async def _write_routes(self, table: Table, settings: GatewaySettings) -> None:
@@ -110,7 +110,7 @@ class Publisher:
         for name, secret in listeners.tls_secrets(settings.tls).items() if settings.tls else ():
             await self._write(name, [secret], wait=False)
         # Envoy watches these three once the listener exists.
-        await self._write(common.ISSUER_KEYS, [guards.issuers_filter(table.issuers)], wait=self.is_ready)
+        await self._write(common.ISSUER_KEYS, [token_and_role_filters.issuers_filter(table.issuers)], wait=self.is_ready)
         await self._write(common.LIMITS, [listeners.rate_limit_filter(self._rates)], wait=self.is_ready)
         if not self.is_ready:
             await self._write(common.ROUTES, [routes], wait=False)

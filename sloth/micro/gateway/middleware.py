@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.routes import Route, parse_size
+from sloth.micro.route_types_and_checks import Route, parse_size
 
 
 @dataclass(frozen=True)

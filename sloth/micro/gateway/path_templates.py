@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Generic, TypeVar
 
-from sloth.micro.routes import PARAMETER
+from sloth.micro.route_types_and_checks import PARAMETER
 
 T = TypeVar("T")
 _ANY, _REST = "{}", "{*}"

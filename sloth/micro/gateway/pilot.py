@@ -22,11 +22,12 @@ from sloth.errors import ConfigError, SlothError
 from sloth.kube import ApiError, AsyncClient, AsyncInformer
 from sloth.kube.resource import format_object_key
 from sloth.kube.retry import Policy
-from sloth.micro.gateway import pod
+from sloth.micro.gateway import pod_arguments_and_mounts
 from sloth.micro.gateway.config_publisher import Publisher, open_publisher, prepare_folder
 from sloth.micro.gateway.envoy.common import GatewayLayout
+from sloth.micro.gateway.group_pods_by_routes import Declaration, group_pods_by_version, has_per_pod_routes
 from sloth.micro.gateway.openapi_fetcher import DocumentFetcher
-from sloth.micro.gateway.route_claims import Table
+from sloth.micro.gateway.resolve_route_conflicts import Table
 from sloth.micro.gateway.service_discovery import (
     build_route_table,
     document_path,
@@ -35,9 +36,8 @@ from sloth.micro.gateway.service_discovery import (
     split_slices_by_pod,
 )
 from sloth.micro.gateway.settings import GatewaySettings, read_settings
-from sloth.micro.gateway.versions import Declaration, group_pods_by_version, has_per_pod_routes
-from sloth.micro.logs import start_logging
-from sloth.micro.routes import PROJECT_LABEL, ROUTES_ANNOTATION, Refusal
+from sloth.micro.json_log_formatter import start_logging
+from sloth.micro.route_types_and_checks import PROJECT_LABEL, ROUTES_ANNOTATION, Refusal
 from sloth.model.durations import parse_duration
 
 _log = logging.getLogger("sloth.gateway")
@@ -53,7 +53,7 @@ def load_settings(file: Path) -> GatewaySettings:
         table = msgspec.json.decode(file.read_text(encoding="utf-8-sig"), type=dict[str, Any])
     except (OSError, ValueError, msgspec.DecodeError) as error:
         raise ConfigError("gateway/bad-settings", f"{file}: {error}", hint="correct the gateway's ConfigMap") from error
-    return pod.with_mounted_secrets(read_settings(table, str(file)))
+    return pod_arguments_and_mounts.with_mounted_secrets(read_settings(table, str(file)))
 
 
 class Pilot:
@@ -252,9 +252,11 @@ def main() -> int:
     parser.add_argument("--init", action="store_true", help="write what Envoy needs to start, and end")
     parser.add_argument("--namespace", default="", help="the gateway's own; default: that of the pod")
     parser.add_argument("--host", default="")
-    parser.add_argument("--port", type=int, default=pod.PORT)
-    parser.add_argument("--status-port", type=int, default=pod.STATUS_PORT)
-    parser.add_argument("--drain", type=parse_duration, default=pod.DRAIN_SECONDS, help="time from SIGTERM to the end")
+    parser.add_argument("--port", type=int, default=pod_arguments_and_mounts.PORT)
+    parser.add_argument("--status-port", type=int, default=pod_arguments_and_mounts.STATUS_PORT)
+    parser.add_argument(
+        "--drain", type=parse_duration, default=pod_arguments_and_mounts.DRAIN_SECONDS, help="time from SIGTERM to the end"
+    )
     options = parser.parse_args()
     start_logging("gateway")
     layout = GatewayLayout(

@@ -14,13 +14,13 @@ from typing import Any, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
-from sloth.micro.gateway.annotations import apply_extra_annotations
-from sloth.micro.gateway.pod import with_mounted_secrets
-from sloth.micro.gateway.route_claims import Claimant, Table, decide_claims, refuse_service
+from sloth.micro.gateway.group_pods_by_routes import Declaration
+from sloth.micro.gateway.jwt_keys_and_signing import read_own_issuer
+from sloth.micro.gateway.pod_arguments_and_mounts import with_mounted_secrets
+from sloth.micro.gateway.resolve_route_conflicts import Claimant, Table, decide_claims, refuse_service
+from sloth.micro.gateway.routes_as_service_annotations import apply_extra_annotations
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.gateway.tokens import read_own_issuer
-from sloth.micro.gateway.versions import Declaration
-from sloth.micro.routes import (
+from sloth.micro.route_types_and_checks import (
     GATEWAY_ANNOTATION,
     JWT_ANNOTATION,
     OPENAPI_ANNOTATION,

@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 from sloth.errors import ConfigError
 from sloth.micro.faults import Fault
 from sloth.micro.login import HEADER_NAME
-from sloth.micro.routes import METHODS, check_path, parse_duration, parse_size
+from sloth.micro.route_types_and_checks import METHODS, check_path, parse_duration, parse_size
 from sloth.micro.urls import has_valid_host_and_port
 from sloth.net.no_proxy import is_loopback
 

@@ -11,8 +11,8 @@ from http.client import HTTPException
 
 import msgspec
 
-from sloth.micro.mover.backlogs import fetch_http_page
 from sloth.micro.mover.event_forwarder import EventForwarder, Move, log
+from sloth.micro.mover.track_old_pod_backlogs import fetch_http_page
 
 
 async def _run_mover(move: Move) -> None:

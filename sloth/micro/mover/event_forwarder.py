@@ -15,13 +15,13 @@ from urllib.parse import quote
 from msgspec import Struct
 
 from sloth.kube.tasks import sleep
-from sloth.micro.brokers import streams
-from sloth.micro.brokers.backlog import DRAIN_SECONDS
-from sloth.micro.brokers.base import Message
+from sloth.micro.brokers import jetstream_stream_setup
+from sloth.micro.brokers.broker_protocol import Message
+from sloth.micro.brokers.in_memory_message_queue import DRAIN_SECONDS
 from sloth.micro.brokers.nats import NatsBroker
 from sloth.micro.loop_resources import run_in_background
-from sloth.micro.mover.backlogs import Backlogs, count_backlogs
-from sloth.micro.mover.listener import Handler, Listener
+from sloth.micro.mover.intercept_old_nats_events import Handler, Listener
+from sloth.micro.mover.track_old_pod_backlogs import Backlogs, count_backlogs
 
 log = logging.getLogger("sloth.micro")
 
@@ -68,13 +68,17 @@ class EventForwarder:
         """Make JetStream keep the events of each handler, however late its new pods start."""
         async with self._broker.connected() as client:
             for each in self._move.handlers:
-                await streams.create_consumer(client, each.group, each.topic)
+                await jetstream_stream_setup.create_consumer(client, each.group, each.topic)
 
     async def _store_queued_events(self) -> None:
         while True:
             handler, message = await self._queue.get()
             # Other handlers get their own copy. The id lets the server drop a second attempt.
-            headers = {**message.headers, streams.HANDLER_HEADER: quote(handler.group), "Nats-Msg-Id": secrets.token_hex(12)}
+            headers = {
+                **message.headers,
+                jetstream_stream_setup.HANDLER_HEADER: quote(handler.group),
+                "Nats-Msg-Id": secrets.token_hex(12),
+            }
             await self._retry_until_stored(partial(self._broker.publish, handler.topic, Message(message.data, headers)))
             self._queue.task_done()
 

@@ -11,8 +11,8 @@ from urllib.parse import urlsplit
 
 from sloth.errors import ConfigError
 from sloth.micro.loop_resources import resources
-from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.registries.memory import MemoryRegistry, StaticRegistry
+from sloth.micro.registries.registry_protocol import Endpoint, Registry
 from sloth.micro.urls import check_http_url, parse_options
 
 __all__ = ["Endpoint", "Registry", "find_endpoints", "open_registry", "parse_endpoint", "register_replica"]

@@ -19,7 +19,7 @@ import aiohttp
 import msgspec
 
 from sloth.micro.loop_resources import resources, run_in_background
-from sloth.micro.registries.base import Endpoint, Registry
+from sloth.micro.registries.registry_protocol import Endpoint, Registry
 from sloth.micro.urls import format_url, parse_options
 from sloth.net.tls_trust import create_private_tls_context
 

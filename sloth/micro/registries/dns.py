@@ -13,7 +13,7 @@ import dns.name
 import dns.resolver
 from msgspec import Struct
 
-from sloth.micro.registries.base import Endpoint, Registry
+from sloth.micro.registries.registry_protocol import Endpoint, Registry
 from sloth.micro.urls import format_url
 
 _MIN_REFRESH_SECONDS, _MAX_REFRESH_SECONDS = 1, 5  # seconds between two lookups; between these, the records' TTL

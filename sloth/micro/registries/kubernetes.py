@@ -20,8 +20,8 @@ from sloth.kube import ApiError, AsyncClient, AsyncInformer
 from sloth.kube.in_cluster import ACCOUNT, in_cluster
 from sloth.kube.retry import Policy
 from sloth.micro.loop_resources import resources, run_in_background
-from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.registries.dns import DnsOptions, DnsRegistry
+from sloth.micro.registries.registry_protocol import Endpoint, Registry
 from sloth.micro.urls import format_url, parse_options
 
 log = logging.getLogger("sloth.micro")

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import asynccontextmanager
 
-from sloth.micro.registries.base import Endpoint, Registry
+from sloth.micro.registries.registry_protocol import Endpoint, Registry
 from sloth.micro.urls import check_http_url
 
 

@@ -1,8 +1,10 @@
 """Detects and redacts secrets for all of sloth, and recognizes the placeholders that redaction leaves behind."""
 
-from sloth.model.redaction.assignments import mentions_secret_object
 from sloth.model.redaction.credential_files import is_credential_file
-from sloth.model.redaction.documents import (
+from sloth.model.redaction.detect_mask_placeholders import SHOWN_TO_USER, WITHHELD, contains_mask, find_masks, may_have_mask
+from sloth.model.redaction.find_assigned_secrets import mentions_secret_object
+from sloth.model.redaction.mask_kubernetes_secret_values import NO_RELEASES, SecretValues
+from sloth.model.redaction.redact_structured_data import (
     find_secrets,
     hide_secrets,
     list_redacted_parts,
@@ -10,7 +12,7 @@ from sloth.model.redaction.documents import (
     redact_field,
     register_secrets_for_masking,
 )
-from sloth.model.redaction.masks import SHOWN_TO_USER, WITHHELD, contains_mask, find_masks, may_have_mask
+from sloth.model.redaction.redact_text import is_secret_value, redact
 from sloth.model.redaction.secret_names import is_derived_name, is_secret_field, is_secret_name
 from sloth.model.redaction.secret_patterns import (
     decode_base64,
@@ -20,8 +22,6 @@ from sloth.model.redaction.secret_patterns import (
     looks_random,
     may_be_token,
 )
-from sloth.model.redaction.secret_values import NO_RELEASES, SecretValues
-from sloth.model.redaction.texts import is_secret_value, redact
 
 __all__ = [
     "NO_RELEASES",

@@ -7,16 +7,16 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from shlex import join, quote
 
-from sloth.model.guessable_secrets import work_for_owner
-from sloth.model.host_setup import HostCommand, HostFile, HostSetup
+from sloth.model.host_files_and_commands_spec import HostCommand, HostFile, HostSetup
+from sloth.model.mask_guessable_secrets import work_for_owner
 from sloth.model.node import Node
+from sloth.model.node_step_types import Do, Put, Step
 from sloth.model.redaction import redact
 from sloth.model.secret import Reference, Secret
-from sloth.model.step import Do, Put, Step
 from sloth.node_setup.custom.undo_log import Note, hash_text, make_note
-from sloth.node_setup.host import OWN_SYSCTL
-from sloth.node_setup.host_inventory import SETUP_FOLDER
 from sloth.node_setup.packages import install_named_packages
+from sloth.node_setup.prepare_operating_system import OWN_SYSCTL
+from sloth.node_setup.track_and_undo_host_changes import SETUP_FOLDER
 
 ReadReference = Callable[[Reference], Secret]
 _APT_FOLDERS = ("/etc/apt/", "/usr/share/keyrings/")

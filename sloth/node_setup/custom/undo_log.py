@@ -11,11 +11,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from shlex import join
 
-from sloth.model.step import Ask, Do, Put, Step
+from sloth.model.node_step_types import Ask, Do, Put, Step
 from sloth.node_setup.file_templates import HOSTING
-from sloth.node_setup.host import HOST_TOOLS
-from sloth.node_setup.host_inventory import LIST, SETUP_FOLDER
+from sloth.node_setup.prepare_operating_system import HOST_TOOLS
 from sloth.node_setup.restart_wait import READ_BOOT
+from sloth.node_setup.track_and_undo_host_changes import LIST, SETUP_FOLDER
 
 SCRIPT = f"{SETUP_FOLDER}/host-setup"
 ENTRIES = f"{SETUP_FOLDER}/entries"

@@ -6,14 +6,19 @@ The same for every distribution that has an administrator's kubectl (`api.py`) a
 from __future__ import annotations
 
 from sloth.errors import KubernetesError
-from sloth.etcd.access import EtcdAccess, map_member_addresses
-from sloth.etcd.members import Member, find_member
+from sloth.etcd.connection_settings import EtcdAccess, map_member_addresses
+from sloth.etcd.member_and_snapshot_steps import build_member_queries, parse_member_results, remove_member
+from sloth.etcd.parse_member_list import Member, find_member
 from sloth.etcd.quorum import build_quorum_error, check_removal, check_temporary_stop
-from sloth.etcd.steps import build_member_queries, parse_member_results, remove_member
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Do, Retry, Script, Step, Wait, run_steps
-from sloth.node_setup.kubectl.api import LONG_TIMEOUT_FLAG, ask_node_readiness, list_mesh_addresses, wait_for_api
+from sloth.model.node_step_types import Do, Retry, Script, Step, Wait, run_steps
+from sloth.node_setup.kubectl.api_and_node_readiness import (
+    LONG_TIMEOUT_FLAG,
+    ask_node_readiness,
+    list_mesh_addresses,
+    wait_for_api,
+)
 
 
 def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: EtcdAccess | None) -> Script[None]:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import cast
 
 from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION, NO_BALANCERS_LABEL
-from sloth.model.step import Ask, Do, Result, Retry, Script
+from sloth.model.node_step_types import Ask, Do, Result, Retry, Script
 from sloth.model.text_formatting import format_short_list
 
 HELD_PATH = CORDONED_ANNOTATION.replace(".", "\\.")  # its key, as kubectl's JSONPath wants it

@@ -21,35 +21,42 @@ from sloth.addon_manager.definition import (
 from sloth.addon_manager.patches import apply_addon_patches
 from sloth.addon_manager.reference_docs import describe_file_origin
 from sloth.addon_manager.removal import RemovalPreview
-from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
-from sloth.applications.implied_settings import with_required_addons
-from sloth.applications.isolation import read_service_references
-from sloth.applications.network_policy import is_isolation_policy, with_callers
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, build_cluster_facts
+from sloth.applications.add_required_addons_and_images import with_required_addons
+from sloth.applications.build_network_policies import is_isolation_policy, with_callers
+from sloth.applications.complete_network_policies import read_service_references
 from sloth.applications.render import render_entry
 from sloth.artifacts.mirror_layout import Variant
-from sloth.cluster.command_requirements import COMPARE
 from sloth.cluster.data_loss_consent import build_addon_loss_phase, confirm_data_loss
-from sloth.cluster.volume_loss import Loss
+from sloth.cluster.predict_volume_loss import Loss
+from sloth.cluster.up_and_plan_requirements import COMPARE
 from sloth.config.default_addons import with_defaults
-from sloth.config.edit import Edit
+from sloth.config.edit_spec_file import Edit
 from sloth.config.load import Loaded, load_recorded_spec
-from sloth.config.rules.managed import why_not
+from sloth.config.rules.managed_cluster_checks import why_not
 from sloth.errors import SlothError, UsageError, is_lack_of_access
-from sloth.files.yaml_writer import yaml_text
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.template_source import read_env_file
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.manifests.render_template_addon import read_env_file
 from sloth.model.addon_plan import AddonLosses, AddonPlan, format_result_lines
-from sloth.model.artifact import Delivery
-from sloth.model.autoscaling import AUTOSCALER, is_autoscaler_served_on_nodes
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import Command, Gate, UnfinishedWork
-from sloth.model.options import Options, Outcome
+from sloth.model.autoscaler_server_placement import AUTOSCALER, is_autoscaler_served_on_nodes
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import Command, Gate, UnfinishedWork
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.plan import Plan
-from sloth.model.record import Record
 from sloth.model.redaction import hide_secrets
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import MASK
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.operations.addons.flow import apply_phases, compare_phases, deploy_phases, removal_phases, removal_preview_phases
+from sloth.operations.addons.load_cluster_spec_and_state import (
+    list_changes,
+    load_cluster_if_named,
+    load_spec_and_record,
+    load_with_addons,
+    with_consent,
+)
 from sloth.operations.addons.spec_edit import (
     describe_edit,
     editing_spec,
@@ -58,20 +65,13 @@ from sloth.operations.addons.spec_edit import (
     plan_removal,
     write_spec_only,
 )
-from sloth.operations.addons.target_cluster import (
-    list_changes,
-    load_cluster_if_named,
-    load_spec_and_record,
-    load_with_addons,
-    with_consent,
-)
 from sloth.runtime.applied_spec import with_applied_addons
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.lock_file import spec_folder
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.find_version_lock_file import spec_folder
+from sloth.runtime.load_spec_and_state import load_for_display, load_selected_spec, state_of
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import load_for_display, load_selected_spec, state_of
-from sloth.runtime.state_sync.spec_edits import make_addon_scope, refuse_outdated_spec, warn_about_outdated_spec
+from sloth.runtime.state_sync.refuse_outdated_spec import make_addon_scope, refuse_outdated_spec, warn_about_outdated_spec
 
 APPLY_ADDONS = Command("addons", Gate(UnfinishedWork.RESTORE), artifacts="fetched", applies_addons=True)
 DEPLOY = Command("app-deploy", Gate(UnfinishedWork.RESTORE))  # nodes pull an application's image themselves
@@ -80,7 +80,7 @@ _REMOVE = Command("addons-remove", Gate(UnfinishedWork.RESTORE))
 
 def list_addons(options: Options) -> Outcome:
     """List all addons with their state in the cluster. Raises SlothError."""
-    from sloth.operations.addons.table import print_addon_list
+    from sloth.operations.addons.print_command_output import print_addon_list
 
     loaded, record = load_cluster_if_named(options)
     external = [load_addon_for_spec(addon_spec) for addon_spec in (loaded.spec.addons if loaded else ()) if addon_spec.external]
@@ -121,7 +121,7 @@ def _build_addon_row(each: Addon, loaded: Loaded | None, record: Record | None) 
 
 def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
     """Describe one addon, or render its objects. Raises SlothError."""
-    from sloth.operations.addons import table
+    from sloth.operations.addons import print_command_output
 
     try:
         loaded, record = load_cluster_if_named(options)
@@ -163,7 +163,7 @@ def show_addon(options: Options, name: str, *, manifests: bool) -> Outcome:
         "patches": _list_redacted_patches([addon_spec]),
         "values": [_describe_value(key, value) for key, value in each.values.get("properties", {}).items()],
     }
-    return Outcome("Addon", data=data, show=lambda chosen: table.print_addon(data, chosen))
+    return Outcome("Addon", data=data, show=lambda chosen: print_command_output.print_addon(data, chosen))
 
 
 def _list_redacted_patches(addon_specs: Sequence[AddonSpec]) -> list[dict[str, Any]]:
@@ -179,7 +179,7 @@ def _describe_value(name: str, schema: Mapping[str, Any]) -> dict[str, str]:
 
 def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
     """Compare addons with the cluster. Raises SlothError."""
-    from sloth.operations.addons import table
+    from sloth.operations.addons import print_command_output
 
     plans: list[AddonPlan] = []
     loaded = load_with_addons(options, names)
@@ -198,7 +198,7 @@ def plan_addons(options: Options, names: Sequence[str]) -> Outcome:
         "losses": [{"addon": plan.name, **loss.as_dict()} for plan in plans for loss in plan.losses],
     }
     data["not_compared"] = [each.name for each in plans if each.predicted]
-    return Outcome("AddonsPlan", data=data, show=lambda chosen: table.print_plan(data, chosen))
+    return Outcome("AddonsPlan", data=data, show=lambda chosen: print_command_output.print_plan(data, chosen))
 
 
 def _build_change_rows(plan: AddonPlan) -> list[dict[str, Any]]:

@@ -7,11 +7,11 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.operations.addons import version_commands
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.model.common_command_options import Options, Outcome
+from sloth.operations.addons import upgrade_and_rollback_commands
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="An addon from `sloth addons list`.")]
 Names = Annotated[list[str] | None, typer.Argument(metavar="[NAME]...", help="Addons of the spec. Default: all.")]
@@ -60,7 +60,7 @@ def register(group: typer.Typer) -> None:
         return plan_addons(options, names or ())
 
     _register_changing_commands(group)
-    version_commands.register(group)
+    upgrade_and_rollback_commands.register(group)
 
 
 def _register_changing_commands(group: typer.Typer) -> None:

@@ -7,21 +7,21 @@ from typing import Any
 
 from sloth.addon_manager.removal import RemovalPreview
 from sloth.addon_manager.rollback_target import Target
-from sloth.cluster.node_versions import SelectNodeVersions
+from sloth.cluster.select_versions_during_upgrade import SelectNodeVersions
 from sloth.model.addon_plan import AddonPlan
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.phase_compare import CompareAddons
+from sloth.operations.addons.phase_history_and_rollback import FindRollbackTarget, ListRevisions, RollBack
 from sloth.operations.addons.phase_remove import DescribeRemoval, RemoveAddon
-from sloth.operations.addons.phase_versions import FindRollbackTarget, ListRevisions, RollBack
 from sloth.phases.addons.apply import Addons, DomainOwners
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
 from sloth.phases.discovery import api_phases, connect_phases
 from sloth.phases.find_machines import Survey
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.hosts.unpin_images import UnpinImages
-from sloth.phases.inspect import Inspect
-from sloth.phases.prepare import Prepare
+from sloth.phases.injected_tools import Tools
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 
 
 def compare_phases(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], None]) -> list[Phase]:

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from functools import partial
 
 from sloth.addon_manager.installer import compare_addons
-from sloth.addon_manager.selection import chosen
-from sloth.addon_manager.source import Fetcher
+from sloth.addon_manager.manifest_source_protocols import Fetcher
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.model.addon_plan import AddonPlan
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun, Say
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import PhaseRun, Say
 from sloth.phases.addons.apply import get_digest_key
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
 
 
 @dataclass(frozen=True)

@@ -7,12 +7,12 @@ from dataclasses import dataclass, replace
 
 from sloth.addon_manager.removal import RemovalPreview
 from sloth.config.load import load_recorded_spec
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.phases.addons.apply import get_digest_key
 from sloth.phases.addons.removal import preview_removal, remove_addon
-from sloth.phases.caller_network_policies import block_callers, find_policy_edits
-from sloth.phases.dependencies import Tools
+from sloth.phases.allow_calls_between_addons import block_callers, find_policy_edits
+from sloth.phases.injected_tools import Tools
 
 
 @dataclass(frozen=True)

@@ -9,21 +9,21 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.addon_manager.definition import CNI, catalogue, is_in_catalogue, load_addon_for_spec, with_template_defaults
-from sloth.cluster.change.spec_edit import write_spec_edit
-from sloth.cluster.spec_file import write_spec_files
+from sloth.cluster.change.update_spec_file import write_spec_edit
+from sloth.cluster.write_spec_and_read_drafts import write_spec_files
 from sloth.config.default_addons import with_defaults
-from sloth.config.edit import Edit
-from sloth.config.edit_addons import Values, disable_addon, enable_addons
+from sloth.config.edit_spec_file import Edit
+from sloth.config.enable_and_disable_addons import Values, disable_addon, enable_addons
 from sloth.config.load import Loaded
 from sloth.errors import ManyErrors, SlothError, UsageError
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.operations.addons.set_values import parse_settings, split_key
-from sloth.runtime.context import RunContext
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.spec import load
-from sloth.runtime.spec_search import find_spec_files, peek_spec
+from sloth.operations.addons.parse_set_flags import parse_settings, split_key
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.find_spec_files import find_spec_files, peek_spec
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import RunContext
 
 
 def plan_addition(options: Options, names: Sequence[str], settings: Sequence[str], removals: Sequence[str] = ()) -> Edit:

@@ -7,10 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.files.paths import data_dir
+from sloth.files.data_and_cache_directories import data_dir
 from sloth.kube.audit.reading import name_action, read_newest, verify
 from sloth.kube.plain_table import align_columns
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.audit.filters import AuditFilter
 
 

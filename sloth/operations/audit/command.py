@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Last = Annotated[int, typer.Option("--last", min=0, help="Number of entries, newest last; 0 shows all, with --api 1000.")]
 OfCluster = Annotated[str, typer.Option("--of", help="Only this cluster: name of the context, or server.", show_default=False)]

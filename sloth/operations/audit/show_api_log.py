@@ -9,18 +9,18 @@ from sloth.contracts.lifecycle import Hardens
 from sloth.errors import ConnectError, KubernetesError, SlothError, UsageError
 from sloth.kube.plain_table import align_columns
 from sloth.managed.unsupported_commands import NO_AUDIT_LOG
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command
-from sloth.model.options import Options, Outcome
-from sloth.model.phase import Each, PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.node_step_types import Ask, Result, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.model.severity import Severity
-from sloth.model.step import Ask, Result, run_step
 from sloth.model.text_formatting import make_printable
-from sloth.operations.audit.api_log import MAX_EVENTS, Event, NodeLog, build_log_query, merge_logs, parse_log
 from sloth.operations.audit.filters import AuditFilter
+from sloth.operations.audit.query_api_server_log import MAX_EVENTS, Event, NodeLog, build_log_query, merge_logs, parse_log
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import run_context
 
 _MAX_CELL_WIDTH = 120  # characters of a cell; JSON has the whole text
 _STAGES = {"RequestReceived": " (received)", "ResponseStarted": " (started)"}

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from sloth.config.load import load_recorded_spec
-from sloth.model.autoscaling import is_autoscaler_served_on_nodes
-from sloth.model.command_needs import LOOKUP
-from sloth.model.options import Options, Outcome
-from sloth.operations.autoscaler.applied_state import require_record
-from sloth.operations.autoscaler.pool_ledger import Ledger
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
+from sloth.model.autoscaler_server_placement import is_autoscaler_served_on_nodes
+from sloth.model.command_preconditions import LOOKUP
+from sloth.model.common_command_options import Options, Outcome
+from sloth.operations.autoscaler.prepare_state_and_pulumi import require_record
+from sloth.operations.autoscaler.track_nodes_and_requests import Ledger
+from sloth.runtime.load_spec_and_state import cluster_name, load_selected_spec, state_of
+from sloth.runtime.run_context import run_context
 
 
 def show_status(options: Options) -> Outcome:

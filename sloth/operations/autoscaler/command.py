@@ -13,9 +13,9 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.install_hints import suggest_extra_install
-from sloth.model import secret_variables
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model import hide_secret_env_variables
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Listen = Annotated[str, typer.Option("--listen", metavar="HOST:PORT", help="Listen here, with mutual TLS.")]
 EnvFile = Annotated[
@@ -50,15 +50,15 @@ def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
         )
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # it would log every probe of the port
     from sloth.engine.event_bus import EventBus
-    from sloth.engine.stop import Stop
-    from sloth.model.event import Event
-    from sloth.model.maintenance import get_local_node_name
-    from sloth.operations.autoscaler.env_file import read_variables
-    from sloth.operations.autoscaler.node_service import NodeService, wait_for_store
-    from sloth.operations.autoscaler.server import serve_grpc
-    from sloth.operations.autoscaler.state_stores import Store
-    from sloth.operations.autoscaler.worker import VERB, Worker
-    from sloth.runtime.spec import cluster_name
+    from sloth.engine.graceful_stop_on_ctrl_c import Stop
+    from sloth.model.maintenance_settings import get_local_node_name
+    from sloth.model.progress_event_types import Event
+    from sloth.operations.autoscaler.background_scaling_loop import VERB, Worker
+    from sloth.operations.autoscaler.control_plane_daemon import NodeService, wait_for_store
+    from sloth.operations.autoscaler.grpc_server import serve_grpc
+    from sloth.operations.autoscaler.read_cluster_state import Store
+    from sloth.operations.autoscaler.read_env_file import read_variables
+    from sloth.runtime.load_spec_and_state import cluster_name
 
     def emit(event: Event) -> None:
         with EventBus(options.user.make_listeners()) as bus:
@@ -66,7 +66,7 @@ def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
 
     if env_file:
         os.environ.update(read_variables(env_file))
-        secret_variables.hide_secret_variables()
+        hide_secret_env_variables.hide_secret_variables()
         options = replace(options, state=options.state or os.environ.get("SLOTH_STATE", ""))
     name = cluster_name(options)
     stop = Stop(VERB)

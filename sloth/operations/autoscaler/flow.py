@@ -4,28 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from sloth.model.phase import Phase
-from sloth.operations.autoscaler.phase_annotate import AnnotateKeptNodes
+from sloth.model.phase_and_request_types import Phase
+from sloth.operations.autoscaler.phase_annotate_no_scale_down import AnnotateKeptNodes
 from sloth.operations.autoscaler.phase_inspect import CheckSshKey, FindAllMachines, InspectMembers, MarkVanished, Only
-from sloth.operations.autoscaler.phase_join import LabelNodes, SkipOtherNodes, UpdatePeers
-from sloth.operations.autoscaler.phase_keep import KeepNode
+from sloth.operations.autoscaler.phase_keep_protected_node import KeepNode
 from sloth.operations.autoscaler.phase_remove import Remove
+from sloth.operations.autoscaler.phase_update_peers_and_labels import LabelNodes, SkipOtherNodes, UpdatePeers
 from sloth.phases.addons.packages import AddonPackages
+from sloth.phases.apply_custom_host_setup import SetUpMembers, SetUpNewHosts
 from sloth.phases.backup.schedule import BackupSchedule
 from sloth.phases.cluster_links import SetUpLinksAndClients
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
 from sloth.phases.discovery import find_server_phases
-from sloth.phases.host_setup import SetUpMembers, SetUpNewHosts
-from sloth.phases.hosts.loaded_images import LoadedImages
-from sloth.phases.inspect import Inspect
-from sloth.phases.kubernetes.workers import Workers
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.hosts.copy_images_to_new_nodes import LoadedImages
+from sloth.phases.injected_tools import Tools
+from sloth.phases.kubernetes.join_workers import Workers
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.machines.choose_cloud_placements import Preflight
 from sloth.phases.machines.create import Machines
-from sloth.phases.machines.preflight import Preflight
 from sloth.phases.maintenance.firewall import AllowOwnNode
 from sloth.phases.maintenance.install import AdmitRounds
-from sloth.phases.nodes.lost_pods import ListLostPods
-from sloth.phases.prepare import Prepare
+from sloth.phases.nodes.list_drain_losses import ListLostPods
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 
 
 def inspect_phases(tools: Tools) -> list[Phase]:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from sloth.model.cloud import Catalogue
+from sloth.model.cloud_plugin_types import Catalogue
 from sloth.model.spec import PoolSpec
 from sloth.operations.autoscaler.grpc_messages import get_message_class
 from sloth.operations.autoscaler.node_template import build_node_template
-from sloth.operations.autoscaler.pool_ledger import Instance, Ledger
+from sloth.operations.autoscaler.track_nodes_and_requests import Instance, Ledger
 
 Handler = Callable[[Any], Mapping[str, Any] | None]
 GPU_LABEL = "sloth.dev/gpu"  # a node with it counts as starting until it offers a GPU

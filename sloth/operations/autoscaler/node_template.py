@@ -9,14 +9,14 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.clouds.pool_matching import is_offered, look_up_size
-from sloth.contracts.cloud import Cloud
+from sloth.clouds.match_pool_to_catalogue import is_offered, look_up_size
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.model.cloud import Catalogue, Size
+from sloth.model.cloud_plugin_types import Catalogue, Size
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.node_setup.file_templates import merged
 from sloth.node_setup.kubelet_defaults import choose_system_reserved
-from sloth.node_setup.node_settings import parse_taint
+from sloth.node_setup.labels_taints_kubelet_config import parse_taint
 
 # Estimates on the low side: with too much, a node is bought for a pod that does not fit on it.
 _USABLE_MEMORY_SHARE = 0.92  # of the memory that a cloud sells; firmware and kernel take the rest

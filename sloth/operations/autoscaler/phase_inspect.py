@@ -9,16 +9,16 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from sloth.contracts.distribution import Distribution
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Machine
-from sloth.model.phase import Each, Phase, PhaseRun, Say, SurveyMachines, Together
+from sloth.model.phase_and_request_types import Each, Phase, PhaseRun, Say, SurveyMachines, Together
 from sloth.model.plan import Plan
-from sloth.node_setup.kubectl.api import check_node_alive
-from sloth.phases.find_server import get_kubectl_command, require_working_server
-from sloth.phases.inspect import Inspect
-from sloth.phases.logins import LoginFor
+from sloth.node_setup.kubectl.api_and_node_readiness import check_node_alive
+from sloth.phases.build_ssh_logins import LoginFor
+from sloth.phases.find_control_plane_node import get_kubectl_command, require_working_server
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.machines.create import build_node
-from sloth.phases.machines.current_ssh_key import refuse_replaced_key
+from sloth.phases.machines.outdated_ssh_key_guard import refuse_replaced_key
 from sloth.phases.nodes.leave_check import MarkLeaving
 
 

@@ -9,15 +9,15 @@ from itertools import chain
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, MachinesError, SlothError, UsageError, raise_all
-from sloth.model.cluster import Cluster
-from sloth.model.phase import DeleteMachines, Each, PhaseRun, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import DeleteMachines, Each, PhaseRun, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.autoscaler.phase_inspect import list_autoscaled_nodes
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.find_server import require_working_server
-from sloth.phases.machines.protection import refuse_protected_nodes
+from sloth.phases.find_control_plane_node import require_working_server
+from sloth.phases.machines.check_deletion_protection import refuse_protected_nodes
 from sloth.phases.volumes.guard import guard_new_volumes, guard_volumes
-from sloth.phases.volumes.longhorn import remove_node_from_longhorn
+from sloth.phases.volumes.remove_node_from_longhorn import remove_node_from_longhorn
 
 
 @dataclass(frozen=True)

@@ -9,36 +9,41 @@ from dataclasses import asdict
 from typing import Any
 
 from sloth.backup.catalogue import mark_superseded, open_backup_location, require_mounted
+from sloth.backup.detect_vanished_backups import Inventory, describe_vanished
+from sloth.backup.find_unreadable_backups import find_unreadable_files
+from sloth.backup.generate_keys_and_sign import append_signature, compute_fingerprint, generate_backup_keys
 from sloth.backup.integrity import Row, check_backup_files
-from sloth.backup.inventory import Inventory, describe_vanished
-from sloth.backup.keys import append_signature, compute_fingerprint, generate_backup_keys
-from sloth.backup.lineage import read_lineages
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest, split_signature
 from sloth.backup.retention import build_retention_policy
 from sloth.backup.state_entries import get_keyring, with_inventory_location, with_merged_keys
-from sloth.backup.unreadable_files import find_unreadable_files
+from sloth.backup.track_restore_lineage import read_lineages
 from sloth.backup.volume_selection import list_required_claims
 from sloth.config.load import Loaded
 from sloth.errors import ManyErrors, StateError
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import BackupVolumesSpec
 from sloth.model.text_formatting import format_size, pluralize
 from sloth.operations.backup.command_requirements import CREATE_BACKUP
-from sloth.operations.backup.manual.job import StoredBackup, list_failures, run_on_same_server, store_with_volumes
+from sloth.operations.backup.manual.run_volume_backup_job import (
+    StoredBackup,
+    list_failures,
+    run_on_same_server,
+    store_with_volumes,
+)
 from sloth.operations.backup.manual.volume_flags import VolumeFlags
 from sloth.operations.backup.metrics_reporting import log_as_one_run, send_backup_status
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
-from sloth.operations.backup.phase_lineage import publish_lineage
-from sloth.operations.backup.transfer import download_backup, verify_created_manifest
+from sloth.operations.backup.phase_start_new_backup_lineage import publish_lineage
+from sloth.operations.backup.transfer_and_decrypt import download_backup, verify_created_manifest
 from sloth.phases.backup.schedule import BackupKeys
-from sloth.phases.backup_claims import FindVolumes
 from sloth.phases.discovery import find_server_phases
+from sloth.phases.list_pvcs_for_backup import FindVolumes
 from sloth.runtime.backup_export import find_export_gap
-from sloth.runtime.backup_files import build_damaged_error
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.open_backup_files import build_damaged_error
+from sloth.runtime.run_context import RunContext, run_context
 
 
 def create_backup(

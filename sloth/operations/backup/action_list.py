@@ -10,15 +10,15 @@ from sloth.backup.catalogue import catalogue
 from sloth.backup.integrity import StoredVolumeBackup, list_intact_volume_backups
 from sloth.backup.location import BackupLocation
 from sloth.backup.state_entries import find_other_location, get_keyring
-from sloth.backup.wal.batches import forget_pruned_batches
+from sloth.backup.wal.read_archive_batches import forget_pruned_batches
 from sloth.backup.wal.recovery_ranges import find_recoverable_ranges
 from sloth.backup.wal.recovery_target import format_recovery_target
 from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
-from sloth.runtime.backup_location import open_location
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.runtime.fetch_state import fetch_if_missing
-from sloth.runtime.spec import load_selected_spec, state_of
+from sloth.runtime.load_spec_and_state import load_selected_spec, state_of
+from sloth.runtime.open_backup_location import open_location
 
 _PARALLEL_LISTINGS = 8
 
@@ -43,7 +43,7 @@ def list_backups(options: Options, *, ranges: bool = False) -> Outcome:
         data["elsewhere"] = elsewhere  # of an earlier spec, or another machine's own directory
 
     def show(chosen: Options) -> None:
-        from sloth.operations.backup.table import print_backup_list
+        from sloth.operations.backup.print_command_output import print_backup_list
 
         print_backup_list(data, chosen, is_created=record.is_created)
 

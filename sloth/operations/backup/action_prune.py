@@ -8,40 +8,40 @@ from contextlib import nullcontext, suppress
 from dataclasses import replace
 
 from sloth.backup.catalogue import delete_backups, open_backup_location, read_catalogue, require_mounted
-from sloth.backup.confirmed_retention import (
+from sloth.backup.choose_most_current_backup import require_unambiguous
+from sloth.backup.defer_lowered_retention import (
     get_confirmed_policy,
     is_imported_retention,
     without_imported_retention,
     without_previous_retention,
 )
+from sloth.backup.detect_replaced_backups import list_expected_files, pin_reported_digests
+from sloth.backup.detect_vanished_backups import Inventory, describe_vanished
 from sloth.backup.full_backups import sort_for_deletion
 from sloth.backup.integrity import Row, check_backup_files, list_intact_volume_backups, record_damage
-from sloth.backup.inventory import Inventory, describe_vanished
 from sloth.backup.location import BackupLocation
-from sloth.backup.newest import require_unambiguous
-from sloth.backup.pinned_digests import list_expected_files, pin_reported_digests
 from sloth.backup.pruning import PruningPlan, keep_backups_of_old_keys, keep_displaced_backups, plan_pruning
 from sloth.backup.retention import build_retention_policy
 from sloth.backup.state_entries import build_missing_key_error, get_keyring, lacks_private_key
 from sloth.backup.wal.pruning import find_range_starts, prune_wal
 from sloth.config.load import Loaded
-from sloth.contracts.state import State
+from sloth.contracts.state_backend_protocols import State
 from sloth.errors import StateError
 from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
-from sloth.model.command_needs import LOOKUP
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.command_preconditions import LOOKUP
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.overridable_refusal import Waiver
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import format_short_list, pluralize
-from sloth.model.waiver import Waiver
-from sloth.operations.backup.phase_uploaded_backups import ask_for_sent
+from sloth.operations.backup.phase_list_uploaded_backups import ask_for_sent
 from sloth.operations.backup.prune_damage_check import find_damage
 from sloth.runtime.backup_export import has_unexported_key
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.context import run_context
-from sloth.runtime.newest_record import load_newest_record
-from sloth.runtime.spec import data_root, load_selected_spec, state_of
-from sloth.runtime.state_sync.spec_edits import describe_edit, find_undone_edits, make_prefix_scope
-from sloth.state.imported_files import read_import_note
+from sloth.runtime.load_newest_state import load_newest_record
+from sloth.runtime.load_spec_and_state import data_root, load_selected_spec, state_of
+from sloth.runtime.run_context import run_context
+from sloth.runtime.state_sync.refuse_outdated_spec import describe_edit, find_undone_edits, make_prefix_scope
+from sloth.state.remember_imported_files import read_import_note
 
 IMPORTED_KEEP = "spec.backup.keep is that of an imported export, and a later spec may have kept more"
 _OLDER_SPEC = "backups that the applied spec keeps stay too, because this one is older than"

@@ -9,12 +9,13 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.backup.catalogue import check_compatible, choose_backup
-from sloth.backup.keys import generate_backup_keys
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import list_complete_backups, list_newer_backups
-from sloth.backup.node_disk_state import with_pre_restore_claims, with_pre_restore_machines
-from sloth.backup.revocations import Revocations, with_planned_revocations
+from sloth.backup.query_node_volumes import list_kept_volumes
+from sloth.backup.remember_node_disk_facts import with_pre_restore_claims, with_pre_restore_machines
+from sloth.backup.revocations_after_restore import Revocations, with_planned_revocations
 from sloth.backup.state_entries import (
     OperationResult,
     UnfinishedRestore,
@@ -23,56 +24,55 @@ from sloth.backup.state_entries import (
     with_completed_restore,
     with_restore_attempt,
 )
-from sloth.backup.volumes import list_kept_volumes
-from sloth.cluster.volume_loss import Loss
-from sloth.cluster.volume_restore.databases import finish_database_restores
+from sloth.cluster.predict_volume_loss import Loss
+from sloth.cluster.volume_restore.finish_database_restores import finish_database_restores
 from sloth.config.load import Loaded
 from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.kubernetes_version_rules import matches_requested_version
 from sloth.model.missed_changes import is_excluded_from_mesh
-from sloth.model.options import Options, Outcome
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
 from sloth.model.spec import ClusterSpec
-from sloth.model.versions import matches_requested_version
-from sloth.operations.backup.after_restore import AlignmentResult, align_with_spec, build_applied_spec
+from sloth.operations.backup.check_longhorn_restore_risks import check_longhorn
 from sloth.operations.backup.command_requirements import CREATE_BACKUP, RESTORE
 from sloth.operations.backup.flow import create_phases
-from sloth.operations.backup.former_nodes import describe_former_nodes
-from sloth.operations.backup.longhorn import check_longhorn
-from sloth.operations.backup.lost_cluster import (
+from sloth.operations.backup.forget_lost_nodes_on_restore import describe_former_nodes
+from sloth.operations.backup.keep_moved_pvcs_on_restore import describe_data_reverts, find_live_claims
+from sloth.operations.backup.phase_create import CreatedBackup
+from sloth.operations.backup.phase_prevent_etcd_downgrade import NewerRelease
+from sloth.operations.backup.phase_restore import without_pending_change
+from sloth.operations.backup.phase_start_new_backup_lineage import recording_lineage
+from sloth.operations.backup.prepare_lost_cluster_restore import (
     check_protection,
     check_second_cluster,
     has_only_empty_machines,
     load_spec_from_newest_state,
     verify_remaining_hosts,
 )
-from sloth.operations.backup.moved_pvcs import describe_data_reverts, find_live_claims
-from sloth.operations.backup.phase_create import CreatedBackup
-from sloth.operations.backup.phase_etcd_version import NewerRelease
-from sloth.operations.backup.phase_lineage import recording_lineage
-from sloth.operations.backup.phase_restore import without_pending_change
 from sloth.operations.backup.pvc_directory_search import FindLiveFolders
-from sloth.operations.backup.replaced_keys import plan_revocations, repeat_rotations
+from sloth.operations.backup.reapply_spec_after_restore import AlignmentResult, align_with_spec, build_applied_spec
 from sloth.operations.backup.restore_flow import pre_restore_phases, quorum_check_phases, restore_phases
 from sloth.operations.backup.restore_risks import announce_risks, describe_backup_state, warn_of_unrecorded_nodes
 from sloth.operations.backup.restore_rollback import rolled_back_on_failure
+from sloth.operations.backup.restore_skip_unreachable_nodes import with_reachable_node
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
-from sloth.operations.backup.transfer import download_backup, open_backup, read_secret_keys
-from sloth.operations.backup.unreachable_nodes import with_reachable_node
-from sloth.phases.nodes.server_move import build_lost_server_error
-from sloth.phases.plan import plan_node_changes
+from sloth.operations.backup.revoke_old_keys_after_restore import plan_revocations, repeat_rotations
+from sloth.operations.backup.transfer_and_decrypt import download_backup, open_backup, read_secret_keys
+from sloth.phases.nodes.control_plane_move_checks import build_lost_server_error
+from sloth.phases.plan_node_changes import plan_node_changes
 from sloth.phases.unfinished_operations import refuse_if_blocked
-from sloth.runtime.backup_location import open_location
-from sloth.runtime.backup_trust import Consent, require_trusted_backup
-from sloth.runtime.components import choose_restore_components
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.kubeconfig_update import MERGE, KubeconfigUpdate, track_api_address, update_kubeconfigs
+from sloth.runtime.choose_component_versions import choose_restore_components
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.dry_run_until_first_change import dry_run_until_first_change
+from sloth.runtime.find_newest_kubernetes_patch import choose_restore_version
 from sloth.runtime.kubernetes_version import with_current_minor
-from sloth.runtime.latest_versions import choose_restore_version
-from sloth.runtime.partial_dry_run import dry_run_until_first_change
+from sloth.runtime.load_spec_and_state import load, peek_record
+from sloth.runtime.open_backup_location import open_location
+from sloth.runtime.refuse_forged_backups import Consent, require_trusted_backup
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import load, peek_record
+from sloth.runtime.update_kubeconfig_address import MERGE, KubeconfigUpdate, track_api_address, update_kubeconfigs
 
 
 def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, allow_data_loss: bool = False) -> Outcome:

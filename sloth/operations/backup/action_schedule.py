@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import json
 
-from sloth.backup.bucket_protection import enable_versioning
 from sloth.backup.catalogue import build_node_key_policy, build_upload_settings, mark_location_if_mounted, open_backup_location
+from sloth.backup.check_bucket_delete_protection import enable_versioning
 from sloth.backup.state_entries import with_backup_location
 from sloth.backup.volume_selection import get_scheduled_selection
-from sloth.contracts.backup_capabilities import require_backups
+from sloth.contracts.distribution_backup_protocol import require_backups
 from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
-from sloth.model.command_needs import Command, Gate, UnfinishedWork
-from sloth.model.options import Options, Outcome
+from sloth.model.command_preconditions import Command, Gate, UnfinishedWork
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.backup.flow import schedule_phases
-from sloth.operations.backup.phase_schedule import ReadTimers
-from sloth.runtime.context import run_context
+from sloth.operations.backup.phase_read_timer_status import ReadTimers
+from sloth.runtime.load_spec_and_state import load_selected_spec, state_address
+from sloth.runtime.run_context import run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import load_selected_spec, state_address
-from sloth.runtime.state_sync.spec_edits import make_prefix_scope, refuse_outdated_spec, with_applied_edits
+from sloth.runtime.state_sync.refuse_outdated_spec import make_prefix_scope, refuse_outdated_spec, with_applied_edits
 
 _SCHEDULE = Command("backup", Gate(UnfinishedWork.NOTHING), on_managed=NO_BACKUP, writes_backups=True)
 
@@ -70,7 +70,7 @@ def schedule_backups(options: Options) -> Outcome:
     }
 
     def show(chosen: Options) -> None:
-        from sloth.operations.backup.table import print_timers
+        from sloth.operations.backup.print_command_output import print_timers
 
         print_timers(data, chosen)
 

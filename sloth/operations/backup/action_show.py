@@ -7,12 +7,12 @@ from functools import partial
 
 from sloth.backup.catalogue import find_backup
 from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
-from sloth.operations.backup.table import print_backup_details
-from sloth.runtime.backup_location import open_location
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.backup.print_command_output import print_backup_details
 from sloth.runtime.fetch_state import fetch_if_missing
-from sloth.runtime.spec import load_selected_spec, state_of
+from sloth.runtime.load_spec_and_state import load_selected_spec, state_of
+from sloth.runtime.open_backup_location import open_location
 
 
 def show_backup(options: Options, name: str) -> Outcome:

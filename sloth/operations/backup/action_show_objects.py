@@ -10,21 +10,21 @@ from functools import partial
 from sloth.backup.catalogue import choose_backup
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.resource import match
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import Object
 from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.redaction import redact_document
 from sloth.model.text_formatting import pluralize
 from sloth.operations.backup.command_requirements import READ_BACKUP
-from sloth.operations.backup.namespace.manifests import without_identity
-from sloth.operations.backup.snapshot.objects import Key, Snapshot
-from sloth.operations.backup.snapshot.reader import open_reader
+from sloth.operations.backup.namespace.build_restore_manifests import without_identity
+from sloth.operations.backup.snapshot.read_kubernetes_objects import Key, Snapshot
+from sloth.operations.backup.snapshot.run_reader_script import open_reader
 from sloth.operations.backup.snapshot.yaml_output import print_yaml
-from sloth.runtime.backup_location import open_location
-from sloth.runtime.backup_trust import require_trusted_backup
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.open_backup_location import open_location
+from sloth.runtime.refuse_forged_backups import require_trusted_backup
+from sloth.runtime.run_context import run_context
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -13,18 +13,18 @@ from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE, list_backups_with_manifest
 from sloth.backup.state_entries import OperationResult, with_last_result
 from sloth.errors import KubernetesError, SlothError, raise_all
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import pluralize
 from sloth.operations.backup.command_requirements import READ_BACKUP
 from sloth.operations.backup.flow import verify_phases
 from sloth.operations.backup.metrics_reporting import force_full_backups, log_as_one_run, send_backup_status
-from sloth.operations.backup.transfer import open_backup
+from sloth.operations.backup.transfer_and_decrypt import open_backup
 from sloth.operations.backup.verify_wal import verify_wal
-from sloth.runtime.backup_files import build_damaged_error
-from sloth.runtime.backup_location import open_location
-from sloth.runtime.backup_trust import require_trusted_backup
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.open_backup_files import build_damaged_error
+from sloth.runtime.open_backup_location import open_location
+from sloth.runtime.refuse_forged_backups import require_trusted_backup
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.runtime.volume_backups import require_backup_key, verify_copy
 
 _DAMAGE_CODES = ("backup/damaged", "backup/not-the-same")  # other failures say nothing about the backup

@@ -7,8 +7,8 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Volumes = Annotated[bool, typer.Option("--volumes", help="Back up the PVCs too. This is the default.")]
 NoVolumes = Annotated[bool, typer.Option("--no-volumes", help="Skip all PVCs, even those of databases.")]

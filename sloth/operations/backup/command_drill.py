@@ -8,11 +8,11 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
 from sloth.runtime.duration_option import DurationOption
-from sloth.runtime.flags import DryRun
+from sloth.runtime.shared_cli_flags import DryRun
 
 Name = Annotated[
     str, typer.Argument(metavar="[NAME]", help="Name from `sloth backup list`. Default: the newest.", show_default=False)

@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Ranges = Annotated[bool, typer.Option("--ranges", help="List the times to which each database can be restored instead.")]
 

@@ -7,10 +7,10 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import accept_losses
-from sloth.runtime.flags import AllowDataLoss, Yes, dry_run_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import accept_losses
+from sloth.runtime.shared_cli_flags import AllowDataLoss, Yes, dry_run_flag
 
 Forget = Annotated[
     list[str] | None, typer.Option("--forget", metavar="NAMESPACE/NAME", help="Keep no backup for this PVC's sake. Repeatable.")
@@ -39,7 +39,7 @@ def register(group: typer.Typer) -> None:
         """Delete backups that spec.backup.keep does not keep. The last good copy of etcd and of each PVC stays."""
         from sloth.operations.backup.action_prune import prune_backups
         from sloth.operations.backup.prune_unattended import prune_unattended
-        from sloth.runtime.spec import load_selected_spec
+        from sloth.runtime.load_spec_and_state import load_selected_spec
 
         if unattended and (forget or yes or allow_data_loss or trust_import):
             summary = "--unattended cannot be combined with --forget, --yes, --trust-import or --allow-data-loss"

@@ -1,7 +1,7 @@
 """Declares the requirements that several backup commands share."""
 
 from sloth.managed.unsupported_commands import NO_BACKUP
-from sloth.model.command_needs import ALL_SECRETS, INDEPENDENT, Command, Gate, UnfinishedWork
+from sloth.model.command_preconditions import ALL_SECRETS, INDEPENDENT, Command, Gate, UnfinishedWork
 
 READ_BACKUP = Command("backup", INDEPENDENT, on_managed=NO_BACKUP)
 CREATE_BACKUP = Command(

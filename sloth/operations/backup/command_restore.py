@@ -8,10 +8,10 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes
 
 Name = Annotated[
     str, typer.Argument(metavar="[NAME]", help="Name from `sloth backup list`. Default: the newest.", show_default=False)
@@ -49,7 +49,7 @@ def register(group: typer.Typer) -> None:
     ) -> Outcome:
         """Restore a backup onto existing or new machines, whose data is moved aside; or restore one namespace."""
         if namespace or overwrite:
-            from sloth.operations.backup.namespace.action import Request, restore_namespace
+            from sloth.operations.backup.namespace.restore_action import Request, restore_namespace
 
             chosen = _choose_namespace(namespace or [], survivor)
             request = Request(namespace=chosen, backup=name, overwrite=overwrite, allow_data_loss=allow_data_loss)

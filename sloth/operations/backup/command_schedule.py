@@ -7,9 +7,9 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import yes_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import yes_flag
 
 Policy = Annotated[bool, typer.Option("--policy", help="Only print the policy for the key with which nodes upload.")]
 Versioning = Annotated[bool, typer.Option("--enable-versioning", help="Only turn on versioning, for the whole bucket.")]

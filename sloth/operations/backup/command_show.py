@@ -7,9 +7,9 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import secrets_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import secrets_flag
 
 Name = Annotated[
     str, typer.Argument(metavar="[NAME]", help="Name from `sloth backup list`. Default: the newest.", show_default=False)

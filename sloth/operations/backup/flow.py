@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
-from sloth.operations.backup.phase_etcd_version import CheckSnapshotVersion
-from sloth.operations.backup.phase_schedule import ReadTimers
+from sloth.operations.backup.phase_prevent_etcd_downgrade import CheckSnapshotVersion
+from sloth.operations.backup.phase_read_timer_status import ReadTimers
 from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
 from sloth.phases.backup.schedule import BackupKeys, BackupSchedule, MakeKeys
-from sloth.phases.dependencies import Tools
 from sloth.phases.discovery import find_server_phases
+from sloth.phases.injected_tools import Tools
 
 
 def create_phases(tools: Tools, make_keys: MakeKeys, made: CreatedBackup) -> list[Phase]:

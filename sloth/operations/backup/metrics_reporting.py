@@ -11,15 +11,15 @@ from sloth.backup.integrity import Row, list_intact_volume_backups
 from sloth.backup.location import BackupLocation
 from sloth.backup.scripts import BASES, JUDGED
 from sloth.engine.operation_log import Recorder
-from sloth.engine.runner import KILLED
+from sloth.engine.phase_runner import KILLED
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.health.node_metrics import ADDON
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
-from sloth.model.step import Do, Put, Step, script_from_steps
+from sloth.health.install_node_metrics_timer import ADDON
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Do, Put, Step, script_from_steps
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.phases.discovery import connect_phases
 from sloth.phases.unreachable import run_on_reachable_nodes
-from sloth.runtime.context import RunContext
+from sloth.runtime.run_context import RunContext
 
 
 class _SingleRunLog:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from sloth.backup.install_node_programs import update_upload_script
 from sloth.backup.names import MANIFEST, parse_cluster_name
-from sloth.backup.node_files import update_upload_script
 from sloth.backup.scripts import PROGRAM, SPOOL
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Do, Script, run_step, run_steps
+from sloth.model.node_step_types import Ask, Do, Script, run_step, run_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.phases.backup.key import build_backup_program_steps, update_key
-from sloth.phases.find_server import require_working_server
+from sloth.phases.find_control_plane_node import require_working_server
 
 _BACKUP_TIMEOUT = 900.0
 

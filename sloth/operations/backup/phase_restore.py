@@ -16,23 +16,23 @@ from typing import Any
 from sloth.backup.rollback import get_rollback_point, with_rollback_point
 from sloth.backup.scripts import RESTORE, RUN
 from sloth.backup.state_entries import UnfinishedRestore, get_unfinished_restore, with_next_revision, with_unfinished_restore
-from sloth.contracts.backup_capabilities import RollsBack, require_backups
 from sloth.contracts.distribution import Distribution
+from sloth.contracts.distribution_backup_protocol import RollsBack, require_backups
 from sloth.contracts.lifecycle import HasKubectl, KeepsSecretKeys
 from sloth.model import missed_changes
-from sloth.model.cluster import Cluster
-from sloth.model.encryption import merge_after_restore, parse
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_step_types import Ask, Do, Retry, Script, run_step, script_from_steps
 from sloth.model.pending_change import PendingChange
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
-from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Retry, Script, run_step, script_from_steps
-from sloth.operations.backup.phase_addons import mark_addons_rolled_back
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.saved_cluster_state import Record
+from sloth.model.secrets_at_rest_key_rotation import merge_after_restore, parse
+from sloth.operations.backup.phase_record_restored_addons import mark_addons_rolled_back
 from sloth.operations.backup.phase_roll_back import RESTORED_MARKER, find_rollback_point, save_rollback_point
 from sloth.operations.backup.phase_verify import DecryptedBackup, build_unpack_steps
-from sloth.operations.backup.pod_cidrs import delete_nodes_with_old_cidr
-from sloth.operations.backup.unreachable_nodes import with_missed_restore, with_reachable_node
-from sloth.phases.nodes.catch_up import find_untrusted_workers
+from sloth.operations.backup.release_stale_pod_cidrs import delete_nodes_with_old_cidr
+from sloth.operations.backup.restore_skip_unreachable_nodes import with_missed_restore, with_reachable_node
+from sloth.phases.nodes.apply_missed_changes import find_untrusted_workers
 
 _FOLDER = f"{RESTORE}/restore"
 _STALE_WATCHES = (

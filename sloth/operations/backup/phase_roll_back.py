@@ -8,19 +8,19 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from sloth.backup.aside import ASIDE, restore_old_data_step
+from sloth.backup.move_node_data_aside import ASIDE, restore_old_data_step
 from sloth.backup.rollback import RollbackPoint, get_rollback_point, with_rollback_point
 from sloth.backup.scripts import RESTORE, RUN
 from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
-from sloth.contracts.backup_capabilities import RollsBack
+from sloth.contracts.distribution_backup_protocol import RollsBack
 from sloth.errors import Interrupted, KubernetesError, SlothError, raise_all
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.missed_changes import is_excluded_from_mesh
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
-from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Retry, Step, run_step
-from sloth.operations.backup.unreachable_nodes import list_unrestored_nodes, without_missed_restore
+from sloth.model.node_step_types import Ask, Do, Retry, Step, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, UpdateRecord
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.backup.restore_skip_unreachable_nodes import list_unrestored_nodes, without_missed_restore
 
 RESTORED_MARKER = f"{RUN}/restored"
 

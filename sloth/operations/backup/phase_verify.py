@@ -7,15 +7,15 @@ from shlex import quote
 
 from sloth.backup.manifest import Manifest
 from sloth.backup.scripts import RESTORE, render_verify_script
-from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
+from sloth.contracts.distribution_backup_protocol import require_backups
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
-from sloth.model.encryption import Encryption
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Script, Step, Upload, run_steps
-from sloth.phases.find_server import require_working_server
+from sloth.model.node_step_types import Do, Script, Step, Upload, run_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.model.secrets_at_rest_key_rotation import Encryption
+from sloth.phases.find_control_plane_node import require_working_server
 
 
 @dataclass(frozen=True)

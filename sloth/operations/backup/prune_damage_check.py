@@ -6,16 +6,16 @@ Volume backups are checked on a node if a node can fetch them. Other files are c
 from __future__ import annotations
 
 from sloth.backup import pruning
-from sloth.backup.age_header import MAGIC
 from sloth.backup.location import BackupLocation
+from sloth.backup.rewrap_age_header import MAGIC
 from sloth.config.load import Loaded
 from sloth.errors import Interrupted, SlothError
-from sloth.model.command_needs import LOOKUP
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.command_preconditions import LOOKUP
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.backup.drill.read_only_location import ReadOnlyLocation
-from sloth.runtime.backup_files import open_volume_backup
-from sloth.runtime.context import run_context
+from sloth.runtime.open_backup_files import open_volume_backup
+from sloth.runtime.run_context import run_context
 from sloth.runtime.volume_backups import require_backup_key, verify_on_node
 
 

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.backup.catalogue import open_backup_location
-from sloth.backup.confirmed_retention import get_confirmed_policy, is_imported_retention
+from sloth.backup.defer_lowered_retention import get_confirmed_policy, is_imported_retention
+from sloth.backup.detect_vanished_backups import describe_vanished
 from sloth.backup.integrity import Row
-from sloth.backup.inventory import describe_vanished
 from sloth.backup.location import BackupLocation
 from sloth.backup.pruning import keep_displaced_backups
 from sloth.backup.retention import build_retention_policy
@@ -17,12 +17,12 @@ from sloth.backup.state_entries import find_future_dated, get_unfinished_restore
 from sloth.config.load import Loaded
 from sloth.errors import KubernetesError
 from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.backup.action_prune import IMPORTED_KEEP, carry_out, describe_pruning, open_inventory, plan_verified_pruning
-from sloth.operations.backup.phase_uploaded_backups import ask_for_sent
-from sloth.runtime.newest_record import load_newest_record
-from sloth.runtime.spec import state_of
+from sloth.operations.backup.phase_list_uploaded_backups import ask_for_sent
+from sloth.runtime.load_newest_state import load_newest_record
+from sloth.runtime.load_spec_and_state import state_of
 
 _LOWERED = "spec.backup.keep was lowered; the former one applies until you have run: sloth backup prune"
 _NO_POLICY = "spec.backup.keep is not set, so every backup stays"

@@ -10,20 +10,20 @@ from pathlib import PurePosixPath
 from shlex import join, quote
 from typing import Any
 
-from sloth.backup.node_disk_state import list_pre_restore_claims, list_recorded_stray_dirs, with_pre_restore_claims
-from sloth.backup.volumes import list_directories_step, parse_directory_listing
-from sloth.cluster.volume_restore.new_claim import derive_volume_name
+from sloth.backup.query_node_volumes import list_directories_step, parse_directory_listing
+from sloth.backup.remember_node_disk_facts import list_pre_restore_claims, list_recorded_stray_dirs, with_pre_restore_claims
+from sloth.cluster.volume_restore.create_local_pv_and_pvc import derive_volume_name
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
-from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
-from sloth.model.step import Ask, Result, run_step, run_steps
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import Volume, VolumeCopy, split_moved_path
+from sloth.model.node_step_types import Ask, Result, run_step, run_steps
+from sloth.model.overridable_refusal import Waiver
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.shared_cli_flag_names import ALLOW_DATA_LOSS
 from sloth.model.text_formatting import format_short_list, format_timestamp
-from sloth.model.volume import Volume, VolumeCopy, split_moved_path
-from sloth.model.volume_status import Disk
-from sloth.model.waiver import Waiver
-from sloth.node_setup.data_disks import list_volume_root_dirs
-from sloth.phases.volumes.migration.directory_marks import Mark, read_marks
+from sloth.model.volume_data_location import Disk
+from sloth.node_setup.wait_for_data_disks import list_volume_root_dirs
+from sloth.phases.volumes.migration.record_pvc_directories import Mark, read_marks
 
 _CREATED_BY_SLOTH = re.compile(r"pvc-[0-9a-f]{8}-[0-9a-f]{4}-5[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}")  # see `derive_volume_name`
 _IGNORED_SUFFIXES = (".old", ".unpacking", "/lost+found")  # endings; a user rules a folder out with the first

@@ -7,37 +7,37 @@ from functools import partial
 from typing import Any
 
 from sloth.backup.state_entries import UnfinishedRestore
-from sloth.cluster.login_phases import login_phases
-from sloth.cluster.up import apply_spec_phases, join_phases
-from sloth.model.phase import Phase
-from sloth.operations.backup.phase_addons import CompareRestoredAddons, RecordRestoredAddons
-from sloth.operations.backup.phase_etcd_version import ChooseEtcdVersion
-from sloth.operations.backup.phase_lineage import MarkRestoredData
-from sloth.operations.backup.phase_quorum_check import CheckSurvivorQuorum
+from sloth.cluster.initial_up_and_restore_phases import login_phases
+from sloth.cluster.up_phases import apply_spec_phases, join_phases
+from sloth.model.phase_and_request_types import Phase
+from sloth.operations.backup.phase_check_survivor_quorum import CheckSurvivorQuorum
+from sloth.operations.backup.phase_prevent_etcd_downgrade import ChooseEtcdVersion
+from sloth.operations.backup.phase_record_restored_addons import CompareRestoredAddons, RecordRestoredAddons
 from sloth.operations.backup.phase_restore import AdoptSecretKeys, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
 from sloth.operations.backup.phase_roll_back import KeepRestored
+from sloth.operations.backup.phase_start_new_backup_lineage import MarkRestoredData
 from sloth.operations.backup.phase_verify import DecryptedBackup
-from sloth.operations.backup.replaced_keys import RevokeAgain
-from sloth.operations.backup.unreachable_nodes import exclude_unreachable_nodes, require_no_newly_unreachable
+from sloth.operations.backup.restore_skip_unreachable_nodes import exclude_unreachable_nodes, require_no_newly_unreachable
+from sloth.operations.backup.revoke_old_keys_after_restore import RevokeAgain
 from sloth.phases.addons.packages import AddonPackages
+from sloth.phases.admit_invited_hosts import CloseInvitations
+from sloth.phases.apply_custom_host_setup import SetUpNewHosts
 from sloth.phases.cluster_links import ReadLinks
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
 from sloth.phases.discovery import inspect_phases
 from sloth.phases.find_machines import Survey
-from sloth.phases.host_setup import SetUpNewHosts
-from sloth.phases.hosts.loaded_images import LoadedImages
-from sloth.phases.inspect import Inspect
-from sloth.phases.invitations import CloseInvitations
-from sloth.phases.kubernetes.control_plane import ControlPlane
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.hosts.copy_images_to_new_nodes import LoadedImages
+from sloth.phases.injected_tools import Tools
+from sloth.phases.kubernetes.create_or_join_control_plane import ControlPlane
 from sloth.phases.kubernetes.harden import Harden
 from sloth.phases.kubernetes.virtual_ip import VirtualIp
-from sloth.phases.machines.dns import Dns
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.machines.publish_api_dns_name import Dns
 from sloth.phases.mesh.configure import Mesh
-from sloth.phases.nodes.catch_up import AdmitReturned
-from sloth.phases.pod_security import WarnRefusedWorkloads
-from sloth.phases.prepare import Prepare
-from sloth.phases.volumes.kept_volumes import RestoreKeptVolumes
+from sloth.phases.nodes.apply_missed_changes import AdmitReturned
+from sloth.phases.pod_security_warnings import WarnRefusedWorkloads
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
+from sloth.phases.volumes.restore_on_replacement_nodes import RestoreKeptVolumes
 
 
 def quorum_check_phases(tools: Tools, name: str, report: Callable[[str], None]) -> list[Phase]:

@@ -9,10 +9,10 @@ from sloth.backup.integrity import describe_larger_older_backup
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.backup.state_entries import UnfinishedRestore
-from sloth.cluster.imported_state import describe_unrecorded_nodes
+from sloth.cluster.check_imported_state import describe_unrecorded_nodes
 from sloth.model.text_formatting import format_timestamp
 from sloth.runtime.confirmation import confirm_data_loss
-from sloth.runtime.context import RunContext
+from sloth.runtime.run_context import RunContext
 
 _WITHOUT_UNRECORDED = (
     "the restore keeps only the nodes of this spec, and their volumes. To keep them all, first run: sloth state refresh"

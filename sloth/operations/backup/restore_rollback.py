@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from sloth.backup.aside import ASIDE
+from sloth.backup.move_node_data_aside import ASIDE
 from sloth.backup.rollback import RollbackPoint, get_rollback_point
 from sloth.backup.state_entries import UnfinishedRestore, get_unfinished_restore
-from sloth.contracts.backup_capabilities import RollsBack
+from sloth.contracts.distribution_backup_protocol import RollsBack
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, flat
 from sloth.operations.backup.phase_roll_back import RollBack, has_old_data
-from sloth.phases.connect import Connect
 from sloth.phases.find_machines import Survey
-from sloth.runtime.context import RunContext
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.runtime.run_context import RunContext
 
 
 @contextmanager

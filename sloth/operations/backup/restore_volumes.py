@@ -11,36 +11,36 @@ from typing import Any
 
 from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
-from sloth.backup.node_disk_state import (
+from sloth.backup.query_node_volumes import OpenedVolumeBackup, list_directories_step, parse_directory_listing
+from sloth.backup.remember_node_disk_facts import (
     has_new_machine,
     list_pre_restore_claims,
     with_stray_directories,
     without_pre_restore_machines,
 )
 from sloth.backup.volume_selection import HELD_REPLICAS
-from sloth.backup.volumes import OpenedVolumeBackup, list_directories_step, parse_directory_listing
 from sloth.cluster.volume_restore.backup_choice import BackupChoice, Copies, read_volume_backups_at
-from sloth.cluster.volume_restore.mounting import mount_failure_error
+from sloth.cluster.volume_restore.mount_pvcs_and_stop_workloads import mount_failure_error
 from sloth.cluster.volume_restore.newer_database_warnings import describe_newer_databases
-from sloth.cluster.volume_restore.phase import RestoreClaims, describe_restore
-from sloth.cluster.volume_restore.request import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.restore_pvcs_phase import RestoreClaims, describe_restore
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StepError, UsageError, flat
 from sloth.kube import Client
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Api, Each, Phase, PhaseRequest, PhaseRun
-from sloth.model.step import run_step
-from sloth.model.volume import Volume, VolumeCopy
-from sloth.model.volume_status import VolumeView, suggest_recovery_command
-from sloth.operations.backup.mounted_claims import CheckMountedClaims
-from sloth.operations.backup.moved_pvcs import KeepLiveFolders, has_data_moved, may_have_data
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import Volume, VolumeCopy
+from sloth.model.node_step_types import run_step
+from sloth.model.phase_and_request_types import Api, Each, Phase, PhaseRequest, PhaseRun
+from sloth.model.volume_data_location import VolumeView, suggest_recovery_command
+from sloth.operations.backup.check_pvc_storage_after_restore import CheckMountedClaims
+from sloth.operations.backup.keep_moved_pvcs_on_restore import KeepLiveFolders, has_data_moved, may_have_data
 from sloth.operations.backup.pvc_directory_search import ClaimPaths, list_claim_paths
-from sloth.phases.claim_pods import restart_pods
 from sloth.phases.discovery import connect_phases
-from sloth.phases.find_server import list_api_servers
-from sloth.phases.volumes.kept_volumes import put_back
-from sloth.phases.volumes.migration.directory_marks import RenewMarks
+from sloth.phases.find_control_plane_node import list_api_servers
+from sloth.phases.restart_pods_using_pvc import restart_pods
+from sloth.phases.volumes.migration.record_pvc_directories import RenewMarks
+from sloth.phases.volumes.restore_on_replacement_nodes import put_back
 from sloth.phases.volumes.views import ViewVolumes
-from sloth.runtime.context import RunContext
+from sloth.runtime.run_context import RunContext
 from sloth.runtime.volume_inventory import list_volume_backups
 
 

@@ -12,18 +12,18 @@ from functools import partial
 from sloth.backup.integrity import StoredVolumeBackup
 from sloth.backup.location import BackupLocation
 from sloth.backup.state_entries import get_keyring
-from sloth.backup.wal.batches import Batch
+from sloth.backup.wal.parse_shipping_reports import READ_REPORTS, Report, parse_reports
 from sloth.backup.wal.pruning import RECOVERY_WINDOW
+from sloth.backup.wal.read_archive_batches import Batch
 from sloth.backup.wal.recovery_target import read_signed_chain
-from sloth.backup.wal.reports import READ_REPORTS, Report, parse_reports
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
-from sloth.model.step import Ask, run_step
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Ask, run_step
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.model.text_formatting import format_timestamp
 from sloth.phases.discovery import connect_phases
 from sloth.phases.unreachable import run_on_reachable_nodes
-from sloth.runtime.context import RunContext
+from sloth.runtime.run_context import RunContext
 from sloth.runtime.transfer_progress import show_transfer
 
 _READERS = 8

@@ -7,38 +7,38 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from sloth.backup.revocations import list_due_rotations, with_due_rotations
-from sloth.certificates.pod_tokens import require_token_key_rotation
-from sloth.certificates.renew import require_renewal_support
-from sloth.contracts.api import read_expiry
+from sloth.backup.revocations_after_restore import list_due_rotations, with_due_rotations
+from sloth.certificates.renew_control_plane_phase import require_renewal_support
+from sloth.certificates.renew_pod_tokens_on_node import require_token_key_rotation
+from sloth.contracts.kubernetes_api_protocol import read_expiry
 from sloth.errors import UsageError
-from sloth.health.certificates import certificates, list_certificate_rows
-from sloth.health.outcome import build_health_outcome
-from sloth.health.report import Report
+from sloth.health.certificate_expiry import certificates, list_certificate_rows
+from sloth.health.report_to_exit_code import build_health_outcome
+from sloth.health.run_rules_and_report import Report
 from sloth.managed.unsupported_commands import NO_CERTIFICATES
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command, Gate, UnfinishedWork
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import READING, Command, Gate, UnfinishedWork
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.missed_changes import SSH_KEY
-from sloth.model.options import Options, Outcome
-from sloth.model.outage import Outages
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
+from sloth.model.predicted_outage_types import Outages
 from sloth.operations.certificates import flow as certs
 from sloth.operations.certificates.generate_keys import create_ca, create_cross_signed_ca
-from sloth.operations.certificates.locked_out_peers import describe_locked_out, list_locked_out, with_locked_out
-from sloth.operations.certificates.phase_outage import PredictRestarts
-from sloth.phases.dependencies import Tools
+from sloth.operations.certificates.phase_predict_rotation_outage import PredictRestarts
+from sloth.operations.certificates.report_key_rotation_lockouts import describe_locked_out, list_locked_out, with_locked_out
+from sloth.phases.collect_health_data import build_health_view
 from sloth.phases.discovery import health_probe_phases
-from sloth.phases.health_probe import build_health_view
+from sloth.phases.injected_tools import Tools
 from sloth.runtime.applied_spec import find_applied_spec
-from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.context import run_context
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.outages import announce_outages, try_api_phase
-from sloth.runtime.partial_dry_run import dry_run_until_first_change
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.dry_run_until_first_change import dry_run_until_first_change
+from sloth.runtime.load_spec_and_state import cluster_name, load_selected_spec, state_of
+from sloth.runtime.open_backup_location import open_location
+from sloth.runtime.predict_workload_outages import announce_outages, try_api_phase
+from sloth.runtime.run_context import run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
-from sloth.runtime.state_sync.backup_keys import replace_key_passphrase
+from sloth.runtime.state_sync.store_keys_beside_backups import replace_key_passphrase
 from sloth.state.rekey import reencrypt_record, use_new_passphrase
 
 _CERTS = Command("certs", READING, on_managed=NO_CERTIFICATES, artifacts="cached")
@@ -56,7 +56,7 @@ ROTATION_GATES = {
 
 def check_certificates(options: Options) -> Outcome:
     """List all certificates. The exit code reflects the severity of the findings. Raises SlothError."""
-    from sloth.operations.certificates.table import print_certificates
+    from sloth.operations.certificates.print_certificate_tables import print_certificates
 
     with run_context(options, load_selected_spec(options), _CERTS, lock=False) as context:
         tools = context.tools

@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes
 
 Authorities = Annotated[bool, typer.Option("--ca", help="The certificate authorities; continues an interrupted rotation.")]
 BackupKey = Annotated[bool, typer.Option("--backup-key", help="The key that opens backups; older backups keep theirs.")]

@@ -5,24 +5,24 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from sloth.backup.location import BackupLocation
-from sloth.certificates.renew import RenewCertificates
+from sloth.certificates.renew_control_plane_phase import RenewCertificates
 from sloth.certificates.unfinished_rotations import RecordRotationProgress
 from sloth.contracts.lifecycle import RotatesTokens
-from sloth.model.phase import Phase
-from sloth.operations.certificates.phase_await_servers import AwaitServers
-from sloth.operations.certificates.phase_backup_key import RotateBackupKey
-from sloth.operations.certificates.phase_encryption_key import RotateDistributionKeys
-from sloth.operations.certificates.phase_join_tokens import RotateTokens
-from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
+from sloth.model.phase_and_request_types import Phase
+from sloth.operations.certificates.phase_defer_unreachable_nodes import DeferMeshKeys, DeferRenewal
+from sloth.operations.certificates.phase_rotate_backup_key import RotateBackupKey
 from sloth.operations.certificates.phase_rotate_ca import CrossSign, MakeAuthority, RotateAuthorities
-from sloth.operations.certificates.phase_service_account_key import RotateTokenKey
-from sloth.operations.certificates.phase_unreachable_nodes import DeferMeshKeys, DeferRenewal
+from sloth.operations.certificates.phase_rotate_join_tokens import RotateTokens
+from sloth.operations.certificates.phase_rotate_secrets_key import RotateDistributionKeys
+from sloth.operations.certificates.phase_rotate_service_account_key import RotateTokenKey
+from sloth.operations.certificates.phase_rotate_tokens_mesh_ssh import RevokeTokens, RotateMeshKey, RotateSshKey
+from sloth.operations.certificates.phase_wait_for_control_plane import AwaitServers
 from sloth.phases.backup.schedule import BackupSchedule
-from sloth.phases.dependencies import Tools
 from sloth.phases.discovery import inspect_phases
-from sloth.phases.inspect import Inspect
-from sloth.phases.kubernetes.encryption import EncryptionKey, EncryptSecrets
-from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.injected_tools import Tools
+from sloth.phases.kubernetes.encrypt_secrets_at_rest import EncryptionKey, EncryptSecrets
+from sloth.phases.kubernetes.save_admin_kubeconfig import ReadKubeconfig
 
 
 def _pre_restart_phases(tools: Tools) -> list[Phase]:

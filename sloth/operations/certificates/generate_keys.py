@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 from typing import TYPE_CHECKING
 
-from sloth.certificates.ca_rotation import Authority
+from sloth.certificates.ca_rotation_stages import Authority
 from sloth.model.secret import Secret
 
 if TYPE_CHECKING:

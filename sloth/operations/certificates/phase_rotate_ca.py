@@ -13,23 +13,23 @@ from datetime import UTC, datetime
 from shlex import quote
 from typing import Any
 
-from sloth.certificates.ca_rotation import Authority, Rotation, parse_rotation
-from sloth.certificates.clocks import require_issuer_clocks
-from sloth.certificates.distribution_capabilities import CrossSigns, RotatesAuthorities
-from sloth.certificates.kubelets import RenewKubelets
-from sloth.certificates.renew import require_all_nodes_reachable, require_healthy_control_plane
+from sloth.certificates.ca_rotation_stages import Authority, Rotation, parse_rotation
+from sloth.certificates.check_node_clocks import require_issuer_clocks
+from sloth.certificates.distribution_protocols import CrossSigns, RotatesAuthorities
+from sloth.certificates.renew_control_plane_phase import require_all_nodes_reachable, require_healthy_control_plane
+from sloth.certificates.sign_kubelet_certificates import RenewKubelets
 from sloth.contracts.distribution import Distribution
 from sloth.errors import StateError, UsageError
-from sloth.model.cluster import Cluster
-from sloth.model.event import Activity
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.lost_node_hints import EXPLAIN_IMPORT
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.node_step_types import Ask, Script, run_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.progress_event_types import Activity
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Script, run_steps
-from sloth.phases.find_server import find_working_server
-from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
-from sloth.phases.kubernetes.quorum import find_other_server, guard_restart
+from sloth.phases.find_control_plane_node import find_working_server
+from sloth.phases.kubernetes.etcd_quorum_guard import find_other_server, guard_restart
+from sloth.phases.kubernetes.save_admin_kubeconfig import ReadKubeconfig
 
 MakeAuthority = Callable[[str], tuple[str, Secret]]  # common name -> certificate and key, PEM
 # common name, certificates of the old one, its key -> both, what is new being signed by the old one, too

@@ -13,21 +13,28 @@ from sloth.artifacts.blob_store import Store
 from sloth.contracts.provider import Emit
 from sloth.engine.event_bus import EventBus
 from sloth.errors import Interrupted, KubernetesError, SlothError, UsageError
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.kube import Client
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import is_node_ready
-from sloth.model.event import Event
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.progress_event_types import Event
 from sloth.model.text_formatting import pluralize
 from sloth.operations.conformance import image_delivery, suite_pod
-from sloth.operations.conformance.build_recipes import require_recipe
-from sloth.operations.conformance.images import build_images
-from sloth.operations.conformance.results import FILES, LOG, REPORT, Results, parse_junit_report, write_result_files
+from sloth.operations.conformance.build_test_images import build_images
+from sloth.operations.conformance.parse_and_write_results import (
+    FILES,
+    LOG,
+    REPORT,
+    Results,
+    parse_junit_report,
+    write_result_files,
+)
 from sloth.operations.conformance.settings import NEEDS_REGISTRY, Settings, strip_version_suffix
+from sloth.operations.conformance.source_buildable_versions import require_recipe
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.spec_conflicts import enforce_protection
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.refuse_wrong_spec import enforce_protection
 
 
 @dataclass(frozen=True, kw_only=True)

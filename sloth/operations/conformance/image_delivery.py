@@ -6,19 +6,19 @@ from collections.abc import Mapping
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from sloth.artifacts import oci_archive
-from sloth.artifacts.layered_image import Image
-from sloth.artifacts.registry_access import Registries
+from sloth.artifacts import write_oci_archive
+from sloth.artifacts.build_container_image import Image
+from sloth.artifacts.registry_mirrors_and_auth import Registries
 from sloth.artifacts.registry_push import FAILURES, Pusher, choose_http_settings
 from sloth.errors import MachinesError
-from sloth.model.command_needs import INDEPENDENT, Command
-from sloth.model.options import Options
+from sloth.model.command_preconditions import INDEPENDENT, Command
+from sloth.model.common_command_options import Options
 from sloth.operations.conformance.settings import LOADED, Settings
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.context import run_context
-from sloth.runtime.images.archive import Archive
-from sloth.runtime.images.phases import List, Load, Remove
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.images.load_list_remove_phases import List, Load, Remove
+from sloth.runtime.images.read_archive import Archive
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import run_context
 
 _CONFORMANCE = Command("conformance", INDEPENDENT)
 
@@ -41,7 +41,9 @@ def load_images(images: Mapping[str, Image], options: Options) -> None:
         archives, shared = [], len(next(iter(images.values())).layers)
         for number, (name, image) in enumerate(images.items()):
             path, reference = Path(folder, str(number)), f"{LOADED}/{name}"
-            oci_archive.write_archive(path, reference, config=image.config, layers=image.layers, present=shared if number else 0)
+            write_oci_archive.write_archive(
+                path, reference, config=image.config, layers=image.layers, present=shared if number else 0
+            )
             archives.append(Archive(path=path, given=reference, names=(reference,)))
         phase = Load(distribution=context.tools.distribution, archives=archives, is_temporary=True)
         context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))

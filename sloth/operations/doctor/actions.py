@@ -7,16 +7,16 @@ from dataclasses import replace
 from functools import partial
 
 from sloth import registry
+from sloth.add_options_to_hints import add_selection_options
 from sloth.config.load import Loaded
 from sloth.config.schema_assembly import DEFAULT_PROVIDER
 from sloth.errors import SlothError
-from sloth.hints import add_selection_options
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.doctor.checks import Finding, apply_fixes, run_checks
+from sloth.runtime.check_local_requirements import FIX_COMMAND
 from sloth.runtime.confirmation import ask_yes_no
-from sloth.runtime.lock_file import lock_path
-from sloth.runtime.requirements import FIX_COMMAND
-from sloth.runtime.spec import data_root, load
+from sloth.runtime.find_version_lock_file import lock_path
+from sloth.runtime.load_spec_and_state import data_root, load
 
 
 def run_doctor(options: Options, *, fix: bool, yes: bool, providers: Sequence[str] = ()) -> Outcome:
@@ -56,6 +56,6 @@ def _load_spec(options: Options, *, must_be_valid: bool) -> tuple[Loaded | None,
 
 
 def _print_findings(data: dict[str, object], options: Options) -> None:
-    from sloth.terminal.tables import print_doctor_checks
+    from sloth.terminal.node_doctor_provider_tables import print_doctor_checks
 
     print_doctor_checks(data, options)

@@ -11,9 +11,9 @@ from pathlib import Path
 
 from sloth.config.load import Loaded
 from sloth.config.schema_assembly import DEFAULT_PROVIDER
-from sloth.operations.doctor import cloud_checks, host_checks, kernel_checks, tool_checks
+from sloth.operations.doctor import cloud_checks, docker_and_go_checks, host_checks, kernel_checks
 from sloth.operations.doctor.docker import start_docker, stop_engine
-from sloth.operations.doctor.finding import Context, Finding
+from sloth.operations.doctor.finding_and_context_types import Context, Finding
 from sloth.operations.doctor.fixes import Action, apply_fixes, plan_fixes
 
 __all__ = [
@@ -29,12 +29,12 @@ _ALWAYS: tuple[Check, ...] = (
     host_checks.check_clock,
 )
 _DOCKER: tuple[Check, ...] = (
-    tool_checks.check_docker_cli,
-    tool_checks.check_docker_running,
-    tool_checks.check_docker_socket,
-    tool_checks.check_docker_kind,
+    docker_and_go_checks.check_docker_cli,
+    docker_and_go_checks.check_docker_running,
+    docker_and_go_checks.check_docker_socket,
+    docker_and_go_checks.check_docker_kind,
 )
-_LAST: tuple[Check, ...] = (tool_checks.check_go,)
+_LAST: tuple[Check, ...] = (docker_and_go_checks.check_go,)
 
 
 def collect_findings(context: Context) -> list[Finding]:
@@ -44,7 +44,7 @@ def collect_findings(context: Context) -> list[Finding]:
         found += [
             *(check(context) for check in _DOCKER),
             *kernel_checks.check_kernel(context),
-            tool_checks.check_base_image(context),
+            docker_and_go_checks.check_base_image(context),
         ]
     return [*found, *(check(context) for check in _LAST), *cloud_checks.check_clouds(context)]
 

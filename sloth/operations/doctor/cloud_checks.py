@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
-from sloth.operations.doctor.finding import Context, Finding
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.operations.doctor.finding_and_context_types import Context, Finding
 from sloth.pulumi.install import LOCK
-from sloth.runtime.requirements import FIX_COMMAND, Requirement, check_logins, check_programs, check_spec_requirements
-from sloth.runtime.spec import make_default_spec
+from sloth.runtime.check_local_requirements import FIX_COMMAND, Requirement, check_logins, check_programs, check_spec_requirements
+from sloth.runtime.load_spec_and_state import make_default_spec
 
 
 def check_clouds(context: Context) -> list[Finding]:

@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import yes_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import yes_flag
 
 Fix = Annotated[bool, typer.Option("--fix", help="Install and start what is missing; shows the commands and asks first.")]
 Providers = Annotated[

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from sloth.errors import MachinesError
-from sloth.files.folders import private
+from sloth.files.directory_helpers import private
 
 _START_TIMEOUT, _STOP_TIMEOUT = 60.0, 40.0  # seconds
 _children: dict[int, subprocess.Popen[bytes]] = {}  # by pid, until they are collected

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from sloth.errors import MachinesError
 from sloth.operations.doctor import docker
-from sloth.operations.doctor.finding import Context, Finding, Work
+from sloth.operations.doctor.finding_and_context_types import Context, Finding, Work
 
 Run = Callable[[Sequence[str]], None]  # raises MachinesError
 Examine = Callable[[], Sequence[Finding]]

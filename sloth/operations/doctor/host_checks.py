@@ -7,8 +7,8 @@ import stat
 import sys
 from pathlib import Path
 
-from sloth.files.folders import folder_exists
-from sloth.operations.doctor.finding import Context, Finding
+from sloth.files.directory_helpers import folder_exists
+from sloth.operations.doctor.finding_and_context_types import Context, Finding
 
 _MIN_DISK_GIB = 12  # GiB: packages and node image 2, artifacts and their build 6, nodes and room to breathe
 _MIN_MEMORY_GIB = 2  # GiB: three idle nodes with Kubernetes take 1.5

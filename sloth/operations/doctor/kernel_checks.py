@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.operations.doctor.finding import Context, Finding
+from sloth.operations.doctor.finding_and_context_types import Context, Finding
 
 
 def check_tun(context: Context) -> Finding:

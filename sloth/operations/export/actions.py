@@ -6,18 +6,18 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth.managed.unsupported_commands import NO_HOSTS
-from sloth.model.command_needs import READING, Command
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.node import Lease, Login
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
-from sloth.operations.export import formats
-from sloth.operations.export.formats import Cluster
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.export import render_node_inventories
+from sloth.operations.export.render_node_inventories import Cluster
 from sloth.operations.export.ssh_files import write_ssh_files
 from sloth.phases.find_machines import Survey, list_stopped_or_lost_nodes
-from sloth.runtime.api_access import parse_kubeconfig
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.stopped_nodes import warn_about_stopped_nodes
+from sloth.runtime.connect_kubernetes_client import parse_kubeconfig
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import run_context
+from sloth.runtime.warn_about_stopped_nodes import warn_about_stopped_nodes
 
 _EXPORT = Command("export", READING, on_managed=NO_HOSTS)
 
@@ -27,10 +27,10 @@ def export_cluster(options: Options, form: str, keys: Path | None = None, port: 
     cluster, left_out = _find_nodes(options)
     ssh = write_ssh_files(keys.expanduser().absolute(), cluster) if keys else None
     text = {
-        "ssh-config": lambda: formats.render_ssh_config(cluster, ssh),
-        "ansible": lambda: formats.render_ansible_inventory(cluster, ssh),
-        "prometheus": lambda: formats.render_prometheus_targets(cluster, port),
-        "terraform": lambda: formats.render_terraform_vars(cluster),
+        "ssh-config": lambda: render_node_inventories.render_ssh_config(cluster, ssh),
+        "ansible": lambda: render_node_inventories.render_ansible_inventory(cluster, ssh),
+        "prometheus": lambda: render_node_inventories.render_prometheus_targets(cluster, port),
+        "terraform": lambda: render_node_inventories.render_terraform_vars(cluster),
     }[form]()
     return Outcome("Export", data={"format": form, "text": text}, text=text, warnings=warn_about_stopped_nodes(options, left_out))
 

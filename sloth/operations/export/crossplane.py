@@ -6,15 +6,15 @@ from dataclasses import replace
 from functools import partial
 
 from sloth import registry
-from sloth.clouds.firewall_access import AUTO
+from sloth.clouds.resolve_firewall_sources import AUTO
 from sloth.errors import ConfigError, UsageError
-from sloth.files.yaml_writer import yaml_text
-from sloth.managed.layout import build_initial_layout, build_managed_plan, find_service_and_cloud, read_layout
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.managed.saved_pool_layout import build_initial_layout, build_managed_plan, find_service_and_cloud, read_layout
 from sloth.model.cluster_id import get_cluster_id
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.pulumi import plugins
-from sloth.runtime.spec import load_selected_spec, state_of
+from sloth.runtime.load_spec_and_state import load_selected_spec, state_of
 
 _CREATED = "2026-01-01T00:00:00Z"  # any time in the past will do; with a fixed one, the same spec gives the same export
 

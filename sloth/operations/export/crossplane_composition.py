@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from sloth.model.managed import ManagedPlan, NodePool
+from sloth.model.managed_cluster_types import ManagedPlan, NodePool
 from sloth.operations.export.crossplane_resources import Object
 
 Export = Callable[[ManagedPlan], Mapping[str, Object]]

@@ -8,12 +8,12 @@ from dataclasses import dataclass, fields
 from functools import partial
 from typing import Any
 
-from sloth.contracts.cloud import Cloud
-from sloth.contracts.crossplane import CrossplaneKind, Declared, Output
-from sloth.contracts.managed import Managed
-from sloth.model.cloud import CLUSTER_TAG
-from sloth.model.managed import ManagedPlan
-from sloth.pulumi.declared_resources import list_declared_resources
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.contracts.crossplane_export_protocol import CrossplaneKind, Declared, Output
+from sloth.contracts.managed_service_plugin_base import Managed
+from sloth.model.cloud_plugin_types import CLUSTER_TAG
+from sloth.model.managed_cluster_types import ManagedPlan
+from sloth.pulumi.list_resources_with_mocks import list_declared_resources
 
 Object = dict[str, Any]
 EXTERNAL_NAME = "crossplane.io/external-name"

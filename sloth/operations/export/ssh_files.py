@@ -6,13 +6,13 @@ from pathlib import Path
 
 from sloth.errors import UsageError
 from sloth.model.node import Login
-from sloth.operations.export.formats import Cluster, SshFiles, render_ssh_config
+from sloth.operations.export.render_node_inventories import Cluster, SshFiles, render_ssh_config
 
 
 def write_ssh_files(folder: Path, cluster: Cluster) -> SshFiles:
     """Write the SSH files with mode 0600 to `folder`, with mode 0700, replacing those of an earlier run. Raises UsageError."""
     from sloth.files.atomic_write import replace_file
-    from sloth.files.folders import private
+    from sloth.files.directory_helpers import private
 
     logins = cluster.logins()
     keys = {login.key: "" for login in logins.values() if login.key}

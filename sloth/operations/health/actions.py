@@ -6,38 +6,38 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
-from sloth.health import links
+from sloth.add_options_to_hints import add_cluster_option, add_selection_options
+from sloth.health import cluster_link_checks
 from sloth.health.addons import judge_applications, list_applications
 from sloth.health.applications.verdict import Verdict
 from sloth.health.autoscaling import describe_pools
 from sloth.health.backup_wal import describe_database_losses
 from sloth.health.backups import describe_backups
-from sloth.health.causes import UNREACHABLE_CODES, find_causes
-from sloth.health.cluster_view import Managed, View
 from sloth.health.etcd import find_leader_name, read_members
+from sloth.health.find_root_causes import UNREACHABLE_CODES, find_causes
 from sloth.health.maintenance import describe_maintenance_runs, summarize_maintenance
 from sloth.health.mesh import list_pair_rows
 from sloth.health.mesh_clients import list_clients
 from sloth.health.nodes import read_readiness
-from sloth.health.outcome import build_health_outcome
-from sloth.health.report import Report, assess_health
-from sloth.health.updates import check_updates
-from sloth.hints import add_cluster_option, add_selection_options
-from sloth.managed.layout import parse_minor_version
-from sloth.managed.nodes import node_rows
-from sloth.managed.version_support import find_support
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command
+from sloth.health.pending_os_update_checks import check_updates
+from sloth.health.report_to_exit_code import build_health_outcome
+from sloth.health.rule_input_types import Managed, View
+from sloth.health.run_rules_and_report import Report, assess_health
+from sloth.managed.list_and_drain_nodes import node_rows
+from sloth.managed.saved_pool_layout import parse_minor_version
+from sloth.managed.support_period_and_fee import find_support
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.finding import Finding
 from sloth.model.node import Lease
-from sloth.model.options import Options, Outcome
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec
 from sloth.node_setup.os_updates import build_updates_query
 from sloth.operations.health.problem_summary import summarize_causes
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.health_view import find_local_ingress, probe_cluster_health
+from sloth.runtime.gather_health_facts import find_local_ingress, probe_cluster_health
+from sloth.runtime.run_context import RunContext, run_context
 
 _APT_SECONDS = 12  # well within the limit of the whole probe, so that a slow apt does not make a node count as silent
 
@@ -81,14 +81,14 @@ def _probe_and_assess(context: RunContext, *, with_updates: bool, with_dependenc
     """Probe the cluster and assess the answers."""
     lookups = None
     if list_applications(context.loaded.spec, context.record):
-        from sloth.operations.health import site_dns
+        from sloth.operations.health import check_site_dns_records
 
-        lookups = site_dns.start_lookups(context.loaded.spec, context.record)
+        lookups = check_site_dns_records.start_lookups(context.loaded.spec, context.record)
     view, cluster = probe_cluster_health(context, more=build_updates_query(_APT_SECONDS) if with_updates else "")
     own = _describe_managed(view.managed, cluster) if view.managed else _describe_nodes(context, view, cluster)
     found = assess_health(view)
     if lookups:
-        found = replace(found, findings=[*found.findings, *site_dns.check_dns_records(view, cluster, lookups)])
+        found = replace(found, findings=[*found.findings, *check_site_dns_records.check_dns_records(view, cluster, lookups)])
     away = {finding.subject: finding.hint for finding in found.findings if finding.code in UNREACHABLE_CODES}
     if with_updates and not view.managed:
         own["updates"] = [_complete_hint(finding, context, away).as_dict() for finding in check_updates(view)]
@@ -113,7 +113,7 @@ def _probe_and_assess(context: RunContext, *, with_updates: bool, with_dependenc
         data["images"] = images
     if verdicts := judge_applications(view):
         data["applications"] = [_describe_verdict(verdict, context) for verdict in verdicts]
-    if with_dependencies and lookups and (lines := site_dns.describe_dependencies(context, view, cluster, lookups)):
+    if with_dependencies and lookups and (lines := check_site_dns_records.describe_dependencies(context, view, cluster, lookups)):
         data["dependencies"] = lines
     if pools := describe_pools(view):
         data["autoscaling"] = pools
@@ -160,7 +160,7 @@ def _describe_nodes(context: RunContext, view: View, cluster: Cluster) -> dict[s
         "kubernetes": cluster.version,
         "nodes": [_build_node_row(lease, view, machines, ready) for lease in view.leases],
         "mesh": list_pair_rows(view),
-        "links": links.list_links(view),
+        "links": cluster_link_checks.list_links(view),
         "clients": list_clients(view),
         "etcd": {"leader": find_leader_name(view), "members": len(read_members(view))} if view.etcd else None,
         "ingress": find_local_ingress(context),
@@ -192,14 +192,14 @@ def _build_node_row(lease: Lease, view: View, machines: dict[str, str], ready: d
 
 
 def _print_check_result(checked: _CheckResult, verb: str, options: Options) -> None:
-    from sloth.operations.health import table
-    from sloth.terminal.tables import is_for_terminal, show_not_created
+    from sloth.operations.health import print_command_output
+    from sloth.terminal.node_doctor_provider_tables import is_for_terminal, show_not_created
 
     data, view = checked.data, checked.view
     has_all_rows = options.verbose or not is_for_terminal(options)  # scripts read them
     if not (view.record.is_created or view.unfinished):
         if verb == "health" and has_all_rows:
-            table.print_checks(data, options)
+            print_command_output.print_checks(data, options)
         show_not_created(data["cluster"], options)
         return
     causes = find_causes(view, checked.report.problems)
@@ -209,4 +209,4 @@ def _print_check_result(checked: _CheckResult, verb: str, options: Options) -> N
         unread = {id(finding) for finding in causes.effects if finding.severity == Severity.UNKNOWN}
         data["findings"] = [finding.as_dict() for finding in checked.report.findings if id(finding) not in unread]
         data["updates"] = [row for row in data.get("updates", ()) if view.answered(row["subject"])]
-    (table.print_findings if verb == "health" else table.print_status)(data, options)
+    (print_command_output.print_findings if verb == "health" else print_command_output.print_status)(data, options)

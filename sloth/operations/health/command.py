@@ -11,10 +11,10 @@ from typing import Annotated
 import typer
 
 from sloth.errors import Interrupted, UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.duration_option import DurationOption
-from sloth.runtime.run_command import show_outcome
+from sloth.runtime.execute_and_print_outcome import show_outcome
 
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Repeat until Ctrl-C.")]
 Every = Annotated[float, DurationOption("--every", min="1s", help="Time between repetitions with --watch.")]

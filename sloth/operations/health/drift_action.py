@@ -6,21 +6,21 @@ from collections.abc import Iterable
 from dataclasses import asdict, replace
 from typing import Any
 
-from sloth.cluster import managed_up
-from sloth.cluster.command_requirements import COMPARE
+from sloth.add_options_to_hints import add_selection_options
+from sloth.cluster import managed_cluster_up_workflow
+from sloth.cluster.up_and_plan_requirements import COMPARE
 from sloth.errors import KubernetesError, ManyErrors
-from sloth.hints import add_selection_options
 from sloth.model.cloud_drift import NOT_COMPARED
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.drift import Drifted
-from sloth.model.options import Options, Outcome
 from sloth.model.plan import MachineChange
 from sloth.model.severity import Severity, find_worst_severity
 from sloth.operations.health.drift_flow import drift_phases
-from sloth.operations.health.manifest_drift import find_manifest_drift
+from sloth.operations.health.git_manifest_drift import find_manifest_drift
 from sloth.operations.health.phase_addon_drift import list_addon_drift
 from sloth.operations.health.phase_dns_drift import DnsDrift
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import RunContext, run_context
 
 
 def show_drift(options: Options) -> Outcome:
@@ -66,7 +66,7 @@ def _find_managed_drift(context: RunContext) -> list[Drifted]:
     """Find the drift of a managed cluster with a dry run of `up`."""
     assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
     cluster = replace(context.cluster(), lose_volumes=True, confirm=lambda _: None)
-    after = context.run(managed_up.list_managed_up_phases(context, (), lambda nodes, addons: None), cluster)
+    after = context.run(managed_cluster_up_workflow.list_managed_up_phases(context, (), lambda nodes, addons: None), cluster)
     found = list_machine_drift(context.rehearsal.machines)
     for plan in after.addon_plans.values():
         if plan.predicted:
@@ -106,6 +106,6 @@ def _build_comparison_error(found: list[Drifted], hint: str) -> Any:
 
 
 def _print_drift(data: dict[str, Any], options: Options) -> None:
-    from sloth.operations.health.table import print_drift
+    from sloth.operations.health.print_command_output import print_drift
 
     print_drift(data, options)

@@ -6,7 +6,7 @@ already done.
 
 from __future__ import annotations
 
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
 from sloth.operations.health.phase_addon_drift import AddonDrift
 from sloth.operations.health.phase_dns_drift import DnsDrift
 from sloth.operations.health.phase_drift import (
@@ -18,12 +18,12 @@ from sloth.operations.health.phase_drift import (
     Reporter,
     VirtualIpDrift,
 )
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
-from sloth.phases.inspect import Inspect
-from sloth.phases.leases import Leases
+from sloth.phases.assign_node_names_and_addresses import Leases
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.injected_tools import Tools
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.machines.choose_cloud_placements import Preflight
 from sloth.phases.machines.create import Machines
-from sloth.phases.machines.preflight import Preflight
 
 
 def drift_phases(tools: Tools, report: Reporter) -> list[Phase]:

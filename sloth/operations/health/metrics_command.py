@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.duration_option import DurationOption
 
 Bind = Annotated[str, typer.Option("--bind", help="IP address to listen on. The endpoint has neither TLS nor a login.")]

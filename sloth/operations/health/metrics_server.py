@@ -19,14 +19,14 @@ from prometheus_client.registry import Collector
 
 from sloth.engine import operation_log
 from sloth.engine.fan_out import fan_out
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
-from sloth.files.paths import cluster_dir
-from sloth.health.metrics import HELP, PROBE, Sample, list_samples
-from sloth.model.options import Options, Outcome
+from sloth.files.data_and_cache_directories import cluster_dir
+from sloth.health.prometheus_gauges import HELP, PROBE, Sample, list_samples
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.timeout_factor import stretched
-from sloth.operations.health.probe import read_health_view
-from sloth.runtime.spec import data_root, load_selected_spec, state_of
+from sloth.operations.health.probe_for_polling_servers import read_health_view
+from sloth.runtime.load_spec_and_state import data_root, load_selected_spec, state_of
 
 GRACE = 120.0  # seconds by which a check may be late; one with a silent node takes about a minute
 

@@ -7,17 +7,17 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.addon_manager.installation import ExternalInstallation, Installation
+from sloth.addon_manager.desired_installation_types import ExternalInstallation, Installation
 from sloth.addon_manager.installer import compare_addons
-from sloth.addon_manager.selection import chosen
-from sloth.addon_manager.source import Fetcher, Say
+from sloth.addon_manager.manifest_source_protocols import Fetcher, Say
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.errors import ConnectError, Interrupted, ManyErrors, SlothError, flat
 from sloth.model.addon_plan import AddonPlan
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.drift import Drifted, describe_unknown_digest
-from sloth.model.phase import PhaseRun
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.phases.addons.apply import get_digest_key
-from sloth.phases.find_server import build_api_request, find_working_server
+from sloth.phases.find_control_plane_node import build_api_request, find_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client

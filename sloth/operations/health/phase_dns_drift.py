@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.errors import ConfigError, CredentialsError, MachinesError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.drift import Drifted
-from sloth.model.phase import PhaseRun
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.operations.health.phase_drift import Reporter
-from sloth.phases.machines.dns import Dns
+from sloth.phases.machines.publish_api_dns_name import Dns
 
 
 @dataclass(frozen=True)

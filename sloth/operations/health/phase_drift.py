@@ -11,27 +11,27 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.contracts.distribution import Distribution
+from sloth.contracts.kube_proxy_and_worker_protocols import UpdatesKubeProxy
 from sloth.contracts.lifecycle import EncryptsSecrets, Hardens, Reconfigures
-from sloth.contracts.node_services import UpdatesKubeProxy
 from sloth.errors import SlothError
 from sloth.mesh.tailscale import node_steps as tailscale
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.drift import Drifted, Layer, describe_unknown_digest
-from sloth.model.hardening import get_requested_level
-from sloth.model.host_setup import is_setup_unfinished
+from sloth.model.hardening_levels import get_requested_level
+from sloth.model.host_files_and_commands_spec import is_setup_unfinished
+from sloth.model.kubernetes_version_rules import matches_requested_version
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, SurveyMachines, Together
-from sloth.model.step import Do, Put, Result, Script, Step, Upload
-from sloth.model.versions import matches_requested_version
+from sloth.model.node_step_types import Do, Put, Result, Script, Step, Upload
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, SurveyMachines, Together
+from sloth.node_setup.install_metrics_recorder import history_steps
 from sloth.node_setup.kube_proxy import has_kube_proxy_field
-from sloth.node_setup.metrics_history import history_steps
 from sloth.node_setup.proxy_and_certificates import apt_proxy_and_ca_steps
+from sloth.phases.apply_custom_host_setup import compare_host_setup, has_setup, list_setup_entries
+from sloth.phases.find_control_plane_node import find_working_server
 from sloth.phases.find_machines import list_provider_names
-from sloth.phases.find_server import find_working_server
-from sloth.phases.host_setup import compare_host_setup, has_setup, list_setup_entries
 from sloth.phases.kubernetes.virtual_ip import plan_steps
 from sloth.phases.mesh.configure import build_mesh_view, is_mesh_current, list_setup_steps, with_resolved_mtu
-from sloth.phases.mesh.tailnet import find_drift
+from sloth.phases.mesh.join_or_leave_tailscale import find_drift
 from sloth.phases.mesh.trusted import find_trusted_changes
 
 Reporter = Callable[[Drifted], None]

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.health.causes import UNREACHABLE_CODES, Causes, is_static_pod_finding
-from sloth.health.cluster_view import UNREACHABLE_CODE, View
+from sloth.add_options_to_hints import add_program_path
 from sloth.health.etcd import read_members
+from sloth.health.find_root_causes import UNREACHABLE_CODES, Causes, is_static_pod_finding
 from sloth.health.maintenance import is_updating_hosts
+from sloth.health.rule_input_types import UNREACHABLE_CODE, View
 from sloth.health.system_pods import get_owning_workload
 from sloth.health.unfinished_operations import describe_pending_change
-from sloth.hints import add_program_path
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity
 from sloth.model.text_formatting import format_short_list, sort_node_names

@@ -8,20 +8,20 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth import registry
-from sloth.analytics.usage_history import SPAN, History, NodeHistory, parse_histories
-from sloth.analytics.usage_samples import Samples, Selection
+from sloth.analytics.parse_usage_history import SPAN, History, NodeHistory, parse_histories
+from sloth.analytics.resample_usage_for_graphs import Samples, Selection
 from sloth.errors import SlothError
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command
-from sloth.model.facts import Facts
-from sloth.model.options import Options
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Result, run_step
-from sloth.node_setup.metrics_history import ask_history, ask_samples
-from sloth.node_setup.node_settings import kubelet_settings
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Result, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.node_setup.install_metrics_recorder import ask_history, ask_samples
+from sloth.node_setup.labels_taints_kubelet_config import kubelet_settings
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import run_context
 
 MAX_TOTAL_BYTES, MIN_BYTES_PER_NODE = 8 << 20, 64 << 10  # of samples: from all nodes together, and what each may send anyway
 _HISTORY = Command("history", READING)

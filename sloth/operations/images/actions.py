@@ -10,24 +10,24 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.managed.unsupported_commands import NO_IMAGES
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import INDEPENDENT, READING, Command
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import INDEPENDENT, READING, Command
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.loaded_image import KeptImage
-from sloth.model.options import Options, Outcome
-from sloth.model.phase import Phase, PhaseRun
-from sloth.phases.dependencies import Tools
+from sloth.model.phase_and_request_types import Phase, PhaseRun
 from sloth.phases.discovery import connect_phases
 from sloth.phases.find_machines import list_stopped_or_lost_nodes
+from sloth.phases.injected_tools import Tools
 from sloth.runtime.confirmation import is_auto_accepted
-from sloth.runtime.context import run_context
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.image_archives import KeptImages
-from sloth.runtime.images.archive import full_name, open_image_archive
-from sloth.runtime.images.phases import List, Load, Remove
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.images.load_list_remove_phases import List, Load, Remove
+from sloth.runtime.images.read_archive import full_name, open_image_archive
 from sloth.runtime.images.unpin_old_tags import Release
+from sloth.runtime.load_spec_and_state import data_root, load_selected_spec
+from sloth.runtime.run_context import run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import data_root, load_selected_spec
-from sloth.runtime.stopped_nodes import warn_about_stopped_nodes
+from sloth.runtime.store_loaded_image_archives import KeptImages
+from sloth.runtime.warn_about_stopped_nodes import warn_about_stopped_nodes
 
 _LOAD = Command("images-load", INDEPENDENT, on_managed=NO_IMAGES)
 _LIST = Command("images-list", READING, on_managed=NO_IMAGES)

@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import DryRun, Nodes, data_loss_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import DryRun, Nodes, data_loss_flag
 
 Images = Annotated[list[str], typer.Argument(metavar="IMAGE...", help="Images of this machine's container engine, or archives.")]
 Name = Annotated[str, typer.Argument(metavar="IMAGE", help="An image from `sloth images list`.")]

@@ -8,27 +8,27 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from sloth.config.file_kind import find_file_kind
+from sloth.config.detect_spec_or_plan_file import find_file_kind
 from sloth.config.load import STDIN, load
-from sloth.config.yaml_tree import Mark, build_tree, format_path
+from sloth.config.yaml_tree_with_positions import Mark, build_tree, format_path
 from sloth.errors import ConfigError
-from sloth.files.compose_advice import COMPOSE_ADVICE, COMPOSE_HINT
-from sloth.files.yaml_writer import format_editable_yaml
-from sloth.operations.importing import kubernetes
-from sloth.operations.importing.ansible.files import is_yaml_inventory, list_inventory_files, read_inventory
+from sloth.files.docker_compose_file_hint import COMPOSE_ADVICE, COMPOSE_HINT
+from sloth.files.go_safe_yaml_writer import format_editable_yaml
+from sloth.operations.importing import common_kubernetes_settings
 from sloth.operations.importing.ansible.ini import is_ini
-from sloth.operations.importing.draft import Draft
-from sloth.operations.importing.env_variables import Variables
+from sloth.operations.importing.ansible.read_inventory_files import is_yaml_inventory, list_inventory_files, read_inventory
+from sloth.operations.importing.draft_spec import Draft
+from sloth.operations.importing.drop_invalid_draft_values import make_draft_valid
 from sloth.operations.importing.formats import eksctl, hetzner_k3s, k0sctl, k3s_ansible, kind, kubespray
-from sloth.operations.importing.report import Report, build_report
-from sloth.operations.importing.setting import Setting
-from sloth.operations.importing.validation import make_draft_valid
+from sloth.operations.importing.omitted_settings_report import Report, build_report
+from sloth.operations.importing.setting_with_file_and_line import Setting
+from sloth.operations.importing.substitute_env_variables import Variables
 from sloth.operations.importing.yaml_reader import read_documents, read_text, unreadable_file_error
 
 NEW_CLUSTER = "`sloth up` creates a new cluster; it does not take over the running one."
 _DOCUMENTS = {"k0sctl": k0sctl, "kind": kind, "hetzner-k3s": hetzner_k3s, "eksctl": eksctl}
 _INVENTORIES = {"kubespray": kubespray, "k3s-ansible": k3s_ansible}
-_PLACEHOLDER = re.compile(rf".*\.invalid|(vpc|subnet)-0+|{re.escape(kubernetes.NO_ACCESS_CIDR)}")
+_PLACEHOLDER = re.compile(rf".*\.invalid|(vpc|subnet)-0+|{re.escape(common_kubernetes_settings.NO_ACCESS_CIDR)}")
 _ORDER = ("protect", "kubernetes", "providers", "access", "network", "pools", "addons")
 
 
@@ -102,7 +102,7 @@ def _convert_inventory(file: str, texts: dict[str, str], name: str | None, envir
 
 def _start_draft(roots: list[Setting], name: str | None) -> Draft:
     draft = Draft(roots)
-    draft.put(kubernetes.NAME, name, restricts=True)
+    draft.put(common_kubernetes_settings.NAME, name, restricts=True)
     return draft
 
 

@@ -10,11 +10,11 @@ import yaml
 from sloth.config.load import read_spec_file
 from sloth.config.yaml_reader import MAX_BYTES, MAX_NODES
 from sloth.errors import ConfigError
+from sloth.files.compose_limited_yaml import PLAIN, TAG, Node
 from sloth.files.encoding import decode_file
-from sloth.files.go_yaml import NodeConverter, UnreadableYaml, compose_documents
-from sloth.files.yaml_nodes import PLAIN, TAG, Node
-from sloth.operations.importing.env_variables import Variables
-from sloth.operations.importing.setting import UNKNOWN, Setting
+from sloth.files.parse_yaml_like_go import NodeConverter, UnreadableYaml, compose_documents
+from sloth.operations.importing.setting_with_file_and_line import UNKNOWN, Setting
+from sloth.operations.importing.substitute_env_variables import Variables
 
 ENCRYPTED = "it is encrypted, and sloth does not decrypt it"
 _ENCRYPTED_STARTS = ("$ANSIBLE_VAULT", "ENC[")  # the second is of SOPS

@@ -8,20 +8,20 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube import Client
 from sloth.kube.audit.non_api_changes import describe_change, log_change
 from sloth.managed.unsupported_commands import NO_LOGINS, refuse_managed
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.operations.logins.certificate import IssuedCertificate, generate_request_name, issue_certificate
-from sloth.operations.logins.login import DEFAULT_TTL, Login, validate_login
-from sloth.operations.logins.oidc import build_oidc_user
-from sloth.operations.logins.permissions import describe_permissions, list_permissions, require_tenant_member
-from sloth.runtime.api_access import load_admin_kubeconfig
-from sloth.runtime.clusters import Fleet, Selection
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.logins.list_bound_rbac_roles import describe_permissions, list_permissions, require_tenant_member
+from sloth.operations.logins.oidc_kubeconfig_user import build_oidc_user
+from sloth.operations.logins.request_client_certificate import IssuedCertificate, generate_request_name, issue_certificate
+from sloth.operations.logins.validate_user_and_groups import DEFAULT_TTL, Login, validate_login
+from sloth.runtime.connect_kubernetes_client import load_admin_kubeconfig
 from sloth.runtime.kubeconfig_merge import load
-from sloth.runtime.spec import data_root, load_selected_spec
+from sloth.runtime.list_and_connect_clusters import Fleet, Selection
+from sloth.runtime.load_spec_and_state import data_root, load_selected_spec
 
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 

@@ -6,14 +6,17 @@ import time
 from dataclasses import asdict, replace
 
 from sloth.errors import ManyErrors, UsageError
-from sloth.health.cluster_view import View
+from sloth.health.app_observation_types import collect_tallies
 from sloth.health.maintenance import describe_maintenance_runs, read_maintenance_state
-from sloth.health.observation import collect_tallies
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE, get_local_node_name
+from sloth.health.rule_input_types import View
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE, get_local_node_name
 from sloth.model.maintenance_state import parse_newest_state
-from sloth.model.options import Options, Outcome
 from sloth.model.text_formatting import make_printable, pluralize
-from sloth.operations.maintenance.problems import (
+from sloth.operations.maintenance.repairs import run_repairs
+from sloth.operations.maintenance.run import VERB, Busy, MaintenanceRun
+from sloth.operations.maintenance.schedule_window_jobs import is_job_interrupted, run_window_jobs
+from sloth.operations.maintenance.select_problems_to_notify import (
     SETTLING_SECONDS,
     Problem,
     error_to_problem,
@@ -21,14 +24,11 @@ from sloth.operations.maintenance.problems import (
     queue_new_problems,
     queue_resolved_problems,
 )
-from sloth.operations.maintenance.repairs import run_repairs
-from sloth.operations.maintenance.run import VERB, Busy, MaintenanceRun
-from sloth.operations.maintenance.webhook import compose_message, send_heartbeat, send_message
-from sloth.operations.maintenance.window import is_job_interrupted, run_window_jobs
+from sloth.operations.maintenance.send_webhook_notifications import compose_message, send_heartbeat, send_message
 from sloth.runtime.applied_spec import find_applied_spec
-from sloth.runtime.context import RunContext
-from sloth.runtime.health_view import probe_cluster_health, read_local_maintenance_state
-from sloth.runtime.spec import load_selected_spec, state_of
+from sloth.runtime.gather_health_facts import probe_cluster_health, read_local_maintenance_state
+from sloth.runtime.load_spec_and_state import load_selected_spec, state_of
+from sloth.runtime.run_context import RunContext
 
 _MARK_RUN_STARTED = f"touch -c {MAINTENANCE_STATE_FILE}"  # the timers of the other nodes skip their turn while it is fresh
 _CANNOT_CHECK_KEY = "blind//"  # the key of a problem that no node hears of

@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import dry_run_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import dry_run_flag
 
 DryRun = Annotated[bool, dry_run_flag("Show what the maintenance run would do and tell.")]
 Test = Annotated[bool, typer.Option("--test", help="Only send a test message and the heartbeat.")]

@@ -6,26 +6,26 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from sloth.cluster.change.node_change_workflow import change_nodes
 from sloth.cluster.change.request import Request
-from sloth.cluster.change.run import change_nodes
 from sloth.cluster.data_loss_consent import Consent
-from sloth.cluster.volume_loss import find_volume_loss, with_pool_volumes
+from sloth.cluster.predict_volume_loss import find_volume_loss, with_pool_volumes
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
-from sloth.health.cluster_view import View
 from sloth.health.nodes import read_readiness
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import Command, Gate, UnfinishedWork
+from sloth.health.rule_input_types import View
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import Command, Gate, UnfinishedWork
 from sloth.model.node import Lease
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.record import Record
-from sloth.node_setup.kubectl.api import check_node_alive
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.model.saved_cluster_state import Record
+from sloth.node_setup.kubectl.api_and_node_readiness import check_node_alive
 from sloth.operations.autoscaler import flow
-from sloth.operations.autoscaler.applied_state import ensure_pulumi_installed
+from sloth.operations.autoscaler.prepare_state_and_pulumi import ensure_pulumi_installed
 from sloth.operations.maintenance.run import VERB, MaintenanceRun, has_unfinished_user_operation, require_no_manual_update
-from sloth.phases.find_server import get_kubectl_command, require_working_server
-from sloth.phases.plan import plan_node_changes
-from sloth.runtime.context import RunContext
+from sloth.phases.find_control_plane_node import get_kubectl_command, require_working_server
+from sloth.phases.plan_node_changes import plan_node_changes
+from sloth.runtime.run_context import RunContext
 
 _REQUEST = Request(command=VERB, is_repair=True, is_scaling=True)
 _RECREATE = Command(

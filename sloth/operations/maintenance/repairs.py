@@ -8,13 +8,18 @@ from functools import partial
 
 from sloth import registry
 from sloth.errors import KubernetesError
-from sloth.health.cluster_view import View
-from sloth.model.command_needs import READING, Command, Gate, UnfinishedWork
+from sloth.health.rule_input_types import View
+from sloth.model.command_preconditions import READING, Command, Gate, UnfinishedWork
 from sloth.model.maintenance_state import find_unfinished_job
 from sloth.model.text_formatting import format_short_list
-from sloth.operations.maintenance.problems import Problems, error_to_problem, forget_notified_problems, make_node_problem_key
 from sloth.operations.maintenance.recreate_worker import find_lost_worker, recreate_worker
 from sloth.operations.maintenance.run import MaintenanceRun
+from sloth.operations.maintenance.select_problems_to_notify import (
+    Problems,
+    error_to_problem,
+    forget_notified_problems,
+    make_node_problem_key,
+)
 from sloth.operations.recover.actions import heal_cluster, select_self_heal_problems
 from sloth.operations.recover.diagnosis import DiagnosisInput, diagnose
 from sloth.phases.certificates.renew import RenewDueCertificates, find_nodes_due_for_renewal
@@ -115,7 +120,7 @@ def _run_self_heal(this: MaintenanceRun) -> None:
 
 def _finish_patch(this: MaintenanceRun) -> None:
     """Repeat the batch that left a node half upgraded, without starting another batch."""
-    from sloth.operations.maintenance.jobs import Jobs  # slow to import for an idle round
+    from sloth.operations.maintenance.run_window_jobs import Jobs  # slow to import for an idle round
 
     try:
         Jobs(this, end=0).run("patches")

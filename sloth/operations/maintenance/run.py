@@ -11,20 +11,20 @@ from pathlib import PurePosixPath
 from sloth.config.load import Loaded
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError, flat
 from sloth.files.atomic_write import replace_file
-from sloth.files.folders import private
-from sloth.health.cluster_view import View
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE, MAINTENANCE_VERB, get_local_node_name
+from sloth.files.directory_helpers import private
+from sloth.health.rule_input_types import View
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE, MAINTENANCE_VERB, get_local_node_name
 from sloth.model.maintenance_state import MaintenanceState, find_unfinished_job
-from sloth.model.options import Options
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.record import Record
-from sloth.model.step import Feed, run_step
-from sloth.phases.connect import Connect
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.health_view import get_maintenance_state_path
-from sloth.runtime.spec import state_of
+from sloth.model.node_step_types import Feed, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.model.saved_cluster_state import Record
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.runtime.gather_health_facts import get_maintenance_state_path
+from sloth.runtime.load_spec_and_state import state_of
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.state.lock_owner import whoami
 
 VERB = MAINTENANCE_VERB

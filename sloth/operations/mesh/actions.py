@@ -6,23 +6,23 @@ import time
 from dataclasses import replace
 from typing import Any
 
+from sloth.add_options_to_hints import add_selection_options
 from sloth.errors import ManyErrors, SlothError
-from sloth.health.links import check_links, list_links
+from sloth.health.cluster_link_checks import check_links, list_links
 from sloth.health.mesh import check_mesh, iter_pair_rows
 from sloth.health.mesh_clients import check_clients, list_clients
-from sloth.health.report import Report
-from sloth.hints import add_selection_options
+from sloth.health.run_rules_and_report import Report
 from sloth.managed.unsupported_commands import NO_MESH
-from sloth.model.command_needs import READING, Command
-from sloth.model.options import Options, Outcome
-from sloth.model.phase import Phase
-from sloth.operations.mesh import table
-from sloth.operations.mesh.phases import Checked, CheckPairs, QueryPeers
-from sloth.phases.connect import Connect
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.phase_and_request_types import Phase
+from sloth.operations.mesh import format_command_output
+from sloth.operations.mesh.query_and_test_peer_phases import Checked, CheckPairs, QueryPeers
+from sloth.phases.collect_health_data import build_health_view
 from sloth.phases.find_machines import Survey
-from sloth.phases.health_probe import build_health_view
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import run_context
 
 
 def show_status(options: Options) -> Outcome:
@@ -44,7 +44,7 @@ def show_status(options: Options) -> Outcome:
         "clients": list_clients(view),
         "findings": [replace(finding, hint=add_selection_options(finding.hint, options)).as_dict() for finding in problems],
     }
-    return Outcome("MeshStatus", data=data, text=table.format_status(data))
+    return Outcome("MeshStatus", data=data, text=format_command_output.format_status(data))
 
 
 def check_pairs(options: Options, node: str = "") -> Outcome:
@@ -63,4 +63,10 @@ def check_pairs(options: Options, node: str = "") -> Outcome:
         cluster = context.run(phases, context.cluster(as_recorded=True))
     data = {"cluster": cluster.spec.name, "pairs": rows}
     failure = ManyErrors("the mesh has problems", errors) if errors[1:] else next(iter(errors), None)
-    return Outcome("MeshCheck", data=data, text=table.format_check(data), exit=errors[0].exit if errors else 0, failure=failure)
+    return Outcome(
+        "MeshCheck",
+        data=data,
+        text=format_command_output.format_check(data),
+        exit=errors[0].exit if errors else 0,
+        failure=failure,
+    )

@@ -8,9 +8,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.mesh import command_client_export
-from sloth.runtime.command import subcommand
+from sloth.runtime.cli_command import subcommand
 
 
 def register(group: typer.Typer) -> None:
@@ -35,7 +35,7 @@ def register(group: typer.Typer) -> None:
 
 
 def _show_with_causes(outcome: Outcome, options: Options) -> None:
-    from sloth.runtime.error_report import report_error
+    from sloth.runtime.show_errors import report_error
 
     typer.echo(outcome.text)
     if outcome.failure:

@@ -7,9 +7,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import output_path_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import output_path_flag
 
 Name = Annotated[str, typer.Argument(help="The client's name.", metavar="NAME")]
 Reach = Annotated[
@@ -30,7 +30,7 @@ def register(group: typer.Typer) -> None:
     @subcommand(group, "client")
     def client(options: Options, name: Name, reach: Reach = None, via: Via = "", out: Out = None) -> Outcome:
         """Make a key and a WireGuard file for this machine, and print its entry for spec.mesh.clients."""
-        from sloth.operations.mesh.client import write_client_config
+        from sloth.operations.mesh.write_wireguard_client_config import write_client_config
 
         return write_client_config(options, name, reach=reach or (), via=via, out=out)
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 
 from sloth.errors import UsageError
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.linked_cluster import KIND
-from sloth.model.options import Options, Outcome
-from sloth.runtime.context import MESH_EXPORT, run_context
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import MESH_EXPORT, run_context
 
 
 def export_mesh(options: Options) -> Outcome:

@@ -10,10 +10,10 @@ from typing import Annotated, Any
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations import micro
-from sloth.runtime.command import ClusterCommand
-from sloth.runtime.run_command import execute
+from sloth.runtime.cli_command import ClusterCommand
+from sloth.runtime.execute_and_print_outcome import execute
 
 _LIBRARIES = (
     "aiohttp",

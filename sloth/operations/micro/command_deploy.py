@@ -7,11 +7,11 @@ from typing import Annotated, Literal
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.micro.command import Context, Kubeconfig, Namespace
-from sloth.runtime.command import subcommand
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.duration_option import DurationOption
-from sloth.runtime.flags import AllowDataLoss, dry_run_flag, yes_flag
+from sloth.runtime.shared_cli_flags import AllowDataLoss, dry_run_flag, yes_flag
 
 Form = Annotated[
     Literal["manifests", "gateway-api"] | None,
@@ -80,8 +80,8 @@ def _register_deploy(group: typer.Typer) -> None:
     ) -> Outcome:
         """Build the project's images, and run its services and the gateway on a cluster."""
         from sloth.errors import UsageError
-        from sloth.operations.micro.deployment import actions, export
-        from sloth.operations.micro.deployment.release import Request, read_release
+        from sloth.operations.micro.deployment import actions, export_manifests_or_chart
+        from sloth.operations.micro.deployment.read_project_for_deploy import Request, read_release
         from sloth.operations.micro.deployment.target_cluster import TargetOptions
 
         if (form and not render) or sum(map(bool, (render, chart, images_only, namespace_only, dry_run))) > 1:
@@ -97,9 +97,13 @@ def _register_deploy(group: typer.Typer) -> None:
         )
         release = read_release(options, request)
         if chart:
-            return export.write_chart(release, chart)
+            return export_manifests_or_chart.write_chart(release, chart)
         if render:
-            return export.render_gateway_api(release) if form == "gateway-api" else export.render_manifests(release)
+            return (
+                export_manifests_or_chart.render_gateway_api(release)
+                if form == "gateway-api"
+                else export_manifests_or_chart.render_manifests(release)
+            )
         if images_only:
             return actions.deliver_images(release)
         return actions.deploy(release, dry_run=dry_run, yes=yes or allow_data_loss, wait=wait, lose_events=allow_data_loss)

@@ -6,10 +6,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.micro.command import Context, Deployed, Kubeconfig, Namespace, require_extra
-from sloth.runtime.command import Group, subcommand
-from sloth.runtime.flags import AllowDataLoss, dry_run_flag
+from sloth.runtime.cli_command import Group, subcommand
+from sloth.runtime.shared_cli_flags import AllowDataLoss, dry_run_flag
 
 Numbers = Annotated[list[str] | None, typer.Argument(help="Numbers of failed events.", show_default=False)]
 Names = Annotated[list[str], typer.Argument(help="Numbers of failed events, or subscriptions.", show_default=False)]
@@ -40,7 +40,7 @@ def _register_list_and_retry(group: typer.Typer) -> None:
     ) -> Outcome:
         """List how many events wait for each handler, and those that failed: at SLOTH_BROKER, or on a cluster."""
         from sloth.operations.micro.deployment.target_cluster import TargetOptions
-        from sloth.operations.micro.events import Events
+        from sloth.operations.micro.query_waiting_and_failed_events import Events
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return Events(options, where, deployed).show(with_data=data)
@@ -58,7 +58,7 @@ def _register_list_and_retry(group: typer.Typer) -> None:
     ) -> Outcome:
         """Send failed events again, each to the handler that failed."""
         from sloth.operations.micro.deployment.target_cluster import TargetOptions
-        from sloth.operations.micro.events import Events
+        from sloth.operations.micro.query_waiting_and_failed_events import Events
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return Events(options, where, deployed).retry(numbers or [], everything=everything)
@@ -79,7 +79,7 @@ def _register_discard(group: typer.Typer) -> None:
     ) -> Outcome:
         """Delete failed events, or the subscription of a removed handler with its waiting events."""
         from sloth.operations.micro.deployment.target_cluster import TargetOptions
-        from sloth.operations.micro.events import Events
+        from sloth.operations.micro.query_waiting_and_failed_events import Events
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return Events(options, where, deployed).discard(names, dry_run=dry_run, is_allowed=allow_data_loss)

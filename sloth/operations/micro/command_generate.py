@@ -7,9 +7,9 @@ from typing import Annotated, Literal
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import Group, subcommand
-from sloth.runtime.flags import output_path_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import Group, subcommand
+from sloth.runtime.shared_cli_flags import output_path_flag
 
 Name = Annotated[str, typer.Argument(help="Words joined by hyphens, such as order-history.", show_default=False)]
 Owner = Annotated[str, typer.Option("--service", "-s", help="The service to extend, if there are several.", show_default=False)]
@@ -33,20 +33,20 @@ def register(group: typer.Typer) -> None:
     @subcommand(generate, "service")
     def service(options: Options, name: Name) -> Outcome:
         """Add a service and its test, and list it in pyproject.toml."""
-        from sloth.operations.micro.scaffold.service import add_service
+        from sloth.operations.micro.scaffold.generate_service import add_service
 
         return add_service(Path.cwd(), name)
 
     @subcommand(generate, "handler")
     def handler(options: Options, name: Name, service: Owner = "", method: Method = "get", path: Route = "") -> Outcome:
         """Add a method with a route to a service."""
-        from sloth.operations.micro.scaffold.handler import add_handler
+        from sloth.operations.micro.scaffold.generate_handler import add_handler
 
         return add_handler(Path.cwd(), name, service=service, method=method, path=path)
 
     @subcommand(generate, "client")
     def client(options: Options, name: Name, source: Source = "", file: Destination = None) -> Outcome:
         """Add a typed client for an API that has an OpenAPI document."""
-        from sloth.operations.micro.openapi_client.action import add_client
+        from sloth.operations.micro.openapi_client.generate_client_action import add_client
 
         return add_client(Path.cwd(), name, source, file)

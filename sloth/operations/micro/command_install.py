@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Update = Annotated[bool, typer.Option("--update", help="Lock the newest versions that pyproject.toml allows.")]
 

@@ -7,8 +7,8 @@ from typing import Annotated, Literal
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Template = Annotated[
     Literal["default", "minimal", "fastapi", "app"],

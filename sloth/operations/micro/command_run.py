@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 Port = Annotated[int, typer.Option("--port", "-p", min=1, max=65535, help="The gateway's port on 127.0.0.1.")]
 Reload = Annotated[bool, typer.Option("--reload/--no-reload", help="Load the project again when a file is saved.")]
@@ -23,7 +23,7 @@ def register(group: typer.Typer) -> None:
     @subcommand(group, "run")
     def run(options: Options, *, port: Port = 8000, reload: Reload = True, real_issuer: RealIssuer = False) -> Outcome:
         """Serve the project's services behind a gateway on this machine, until Ctrl-C."""
-        from sloth.operations.micro.running.run import run_project
+        from sloth.operations.micro.running.run_locally_with_reload import run_project
 
         say = partial(typer.echo, err=options.output == "json")
         return run_project(options, say, port=port, reload=reload, real_issuer=real_issuer)

@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.micro.command import Context, Kubeconfig, Namespace
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import AllowDataLoss, DryRun
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun
 
 Name = Annotated[str, typer.Argument(help="The Secret's name, as in the setting `secrets`.", show_default=False)]
 EnvFile = Annotated[Path, typer.Argument(metavar="FILE", help="Lines NAME=VALUE, written as in .env.", show_default=False)]
@@ -32,7 +32,7 @@ def register(group: typer.Typer) -> None:
         allow_data_loss: AllowDataLoss = False,
     ) -> Outcome:
         """Put the variables of a file into a Secret, and restart the services that use it."""
-        from sloth.operations.micro.deployment.env_secret import store_secret
+        from sloth.operations.micro.deployment.store_env_file_as_secret import store_secret
         from sloth.operations.micro.deployment.target_cluster import TargetOptions
 
         where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)

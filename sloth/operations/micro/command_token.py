@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.operations.micro.command import Context, Deployed, Kubeconfig, Namespace
-from sloth.runtime.command import subcommand
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.duration_option import DurationOption
 
 Roles = Annotated[list[str] | None, typer.Option("--role", "-r", help="A role of the caller. Repeat it for more.")]

@@ -8,11 +8,11 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta, Struct
 
 from sloth.addon_manager.definition import APP, POSTGRES
-from sloth.applications.ingress import TRAEFIK, is_wildcard, list_domains
+from sloth.applications.render_site_ingress import TRAEFIK, is_wildcard, list_domains
 from sloth.config.schema_assembly import values_schema
 from sloth.config.schema_validator import find_schema_errors
-from sloth.micro.routes import check_prefix
-from sloth.operations.micro.project import FILE, Project, convert_table
+from sloth.micro.route_types_and_checks import check_prefix
+from sloth.operations.micro.load_project import FILE, Project, convert_table
 
 TABLE = "[tool.sloth.micro.deploy]"
 LABEL_PATTERN = r"\A[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\Z"

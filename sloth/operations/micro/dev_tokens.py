@@ -13,11 +13,11 @@ from joserfc.errors import JoseError
 
 from sloth.errors import StateError
 from sloth.files.atomic_write import create_file, explain_read_errors, explain_write_errors
-from sloth.files.folders import private
-from sloth.files.paths import data_dir
+from sloth.files.data_and_cache_directories import data_dir
+from sloth.files.directory_helpers import private
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks, sign_token
 from sloth.micro.gateway.settings import DEV_ISSUER, Jwt
-from sloth.micro.gateway.tokens import create_key, public_jwks, sign_token
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 
 _FILE = "micro-dev-key.json"
 

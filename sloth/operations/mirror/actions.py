@@ -8,32 +8,32 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from sloth.addon_manager.selection import chosen, uses_helm
-from sloth.artifacts.local_program import fetch_program
+from sloth.addon_manager.select_and_order_addons import chosen, uses_helm
+from sloth.artifacts.install_local_programs import fetch_program
 from sloth.artifacts.lock_file import read_lock
-from sloth.artifacts.oci_archive import open_replacement
+from sloth.artifacts.write_oci_archive import open_replacement
 from sloth.config.load import Loaded
 from sloth.contracts.provider import Emit
 from sloth.engine.event_bus import EventBus
 from sloth.errors import MachinesError, UsageError
-from sloth.manifests.helm import describe_helm_artifact
+from sloth.manifests.run_helm import describe_helm_artifact
 from sloth.model.architecture import AMD64, ARCHITECTURES
-from sloth.model.event import Event
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
-from sloth.model.versions import matches_requested_version, parse_version_numbers
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.kubernetes_version_rules import matches_requested_version, parse_version_numbers
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.mirror.list_etcd_versions_for_upgrade import list_extra_etcd_versions
 from sloth.operations.mirror.serve import serve
-from sloth.operations.mirror.upgrade_etcd import list_extra_etcd_versions
-from sloth.runtime.architectures import expected_architectures
-from sloth.runtime.artifacts import fetch_artifacts, mirror_dir, with_default_addons
-from sloth.runtime.components import choose_components
+from sloth.runtime.choose_component_versions import choose_components
+from sloth.runtime.detect_cpu_architectures import expected_architectures
+from sloth.runtime.fetch_node_artifacts import fetch_artifacts, mirror_dir, with_default_addons
+from sloth.runtime.find_newest_kubernetes_patch import choose_version, find_newest_version
+from sloth.runtime.find_spec_files import find_spec_files
+from sloth.runtime.find_version_lock_file import lock_path
 from sloth.runtime.kubernetes_version import choose_cluster_version, untested_warnings
-from sloth.runtime.latest_versions import choose_version, find_newest_version
-from sloth.runtime.lock_file import lock_path
-from sloth.runtime.spec import load, make_default_spec, peek_record
-from sloth.runtime.spec_search import find_spec_files
-from sloth.versions.data import FILE, find_data_file, version_data
-from sloth.versions.format import parse_data
+from sloth.runtime.load_spec_and_state import load, make_default_spec, peek_record
+from sloth.versions.load_release_data import FILE, find_data_file, version_data
+from sloth.versions.parse_versions_toml import parse_data
 
 
 def create_mirror(

@@ -7,8 +7,8 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 FromSource = Annotated[bool, typer.Option("--from-source", help="Build from Go modules instead of downloading.")]
 Directory = Annotated[

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import unquote, urlsplit
 
-from sloth.artifacts.mirror import INDEX
+from sloth.artifacts.local_mirror_directory import INDEX
 from sloth.errors import MachinesError, UsageError
 
 log = logging.getLogger(__name__)

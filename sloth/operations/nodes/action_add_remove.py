@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace as changed
 
+from sloth.cluster.change.node_change_workflow import change_nodes
 from sloth.cluster.change.pending import is_repeated_command
 from sloth.cluster.change.request import ReplacementOrder, Request
 from sloth.cluster.change.result_text import describe_result
-from sloth.cluster.change.run import change_nodes
-from sloth.cluster.change.spec_edit import with_spec_edit
-from sloth.cluster.change_context import open_change_context
+from sloth.cluster.change.update_spec_file import with_spec_edit
 from sloth.cluster.data_loss_consent import Consent
+from sloth.cluster.open_node_change_context import open_change_context
 from sloth.config.load import Loaded
 from sloth.errors import UsageError
 from sloth.managed.unsupported_commands import NO_REMOVAL, NO_SINGLE_NODES, refuse_managed
-from sloth.model.command_needs import Gate, UnfinishedWork
+from sloth.model.command_preconditions import Gate, UnfinishedWork
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.lost_node_hints import REPLACING_DELETES
-from sloth.model.options import Options, Outcome
 from sloth.model.pending_change import format_command_key
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.unfinished_operations import refuse_if_blocked
-from sloth.runtime.spec import load, state_of
+from sloth.runtime.load_spec_and_state import load, state_of
 
 
 def add_nodes(options: Options, name: str, count: int, *, yes: bool, lose_volumes: bool = False) -> Outcome:

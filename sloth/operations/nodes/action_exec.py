@@ -7,17 +7,17 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.managed.unsupported_commands import NO_SHELL
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import INDEPENDENT, Command
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import INDEPENDENT, Command
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.node import Lease, Node
-from sloth.model.options import Options, Outcome
 from sloth.phases.discovery import connect_phases
+from sloth.phases.find_control_plane_node import require_running
 from sloth.phases.find_machines import list_stopped_or_lost_nodes
-from sloth.phases.find_server import require_running
 from sloth.phases.run_command import CommandResult, RunCommand
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
-from sloth.runtime.context import run_context
-from sloth.runtime.stopped_nodes import warn_about_stopped_nodes
+from sloth.runtime.run_context import run_context
+from sloth.runtime.warn_about_stopped_nodes import warn_about_stopped_nodes
 
 EXEC = Command("nodes-exec", INDEPENDENT, on_managed=NO_SHELL, needs_distribution=False)
 

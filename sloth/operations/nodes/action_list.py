@@ -5,15 +5,15 @@ from __future__ import annotations
 from typing import Any
 
 from sloth.managed.api_connection import ReachApi
-from sloth.managed.layout import find_service_and_cloud
-from sloth.managed.nodes import node_rows
-from sloth.managed.pools import ListMembers
-from sloth.model.command_needs import READING, Command
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.managed.list_and_drain_nodes import node_rows
+from sloth.managed.reconcile_pools import ListMembers
+from sloth.managed.saved_pool_layout import find_service_and_cloud
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.find_machines import Survey
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
-from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.run_context import RunContext, run_context
 
 
 def list_nodes(options: Options) -> Outcome:
@@ -50,7 +50,7 @@ def _list_machine_rows(context: RunContext) -> list[dict[str, Any]]:
 
 
 def _print_nodes(data: dict[str, Any], options: Options, record: Record) -> None:
-    from sloth.terminal.tables import is_for_terminal, print_nodes_table, show_not_created
+    from sloth.terminal.node_doctor_provider_tables import is_for_terminal, print_nodes_table, show_not_created
 
     if is_for_terminal(options):  # scripts keep the values that they know
         hosts = {lease.name for lease in record.leases if not lease.ordinal}  # no provider watches them

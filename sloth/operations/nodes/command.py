@@ -4,9 +4,15 @@ from __future__ import annotations
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.operations.nodes import command_add_remove, command_exec, command_invite, command_maintenance, command_update
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.operations.nodes import (
+    command_add_remove,
+    command_cordon_drain_reboot,
+    command_exec,
+    command_invite_host,
+    command_update_os,
+)
+from sloth.runtime.cli_command import subcommand
 
 
 def register(group: typer.Typer) -> None:
@@ -18,5 +24,5 @@ def register(group: typer.Typer) -> None:
 
         return list_nodes(options)
 
-    for module in (command_add_remove, command_invite, command_maintenance, command_update, command_exec):
+    for module in (command_add_remove, command_invite_host, command_cordon_drain_reboot, command_update_os, command_exec):
         module.register(group)

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes
 
 if TYPE_CHECKING:
     from sloth.cluster.change.request import ReplacementOrder

@@ -10,11 +10,11 @@ from typing import Annotated, Any, Literal, TextIO
 
 import typer
 
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import make_printable
-from sloth.runtime.command import subcommand
+from sloth.runtime.cli_command import subcommand
 from sloth.runtime.duration_option import DurationOption
-from sloth.runtime.flags import Nodes
+from sloth.runtime.shared_cli_flags import Nodes
 
 Role = Annotated[
     Literal["control-plane", "worker"] | None, typer.Option("--role", help="Only nodes with this role.", show_default=False)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
 from sloth.operations.nodes.phase_cordon import Cordon, Drain, Uncordon
 from sloth.operations.nodes.phase_cordon_managed import MaintainManagedNodes
-from sloth.phases.dependencies import Tools
 from sloth.phases.discovery import connect_phases, find_server_phases
+from sloth.phases.injected_tools import Tools
 from sloth.phases.nodes.reboot import Reboot
 
 

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import CORDONED_ANNOTATION
-from sloth.model.phase import Api, PhaseRun
-from sloth.node_setup.kubectl.api import create_node_not_found_error
+from sloth.model.phase_and_request_types import Api, PhaseRun
+from sloth.node_setup.kubectl.api_and_node_readiness import create_node_not_found_error
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.find_server import list_api_servers, require_known_names, require_working_server
+from sloth.phases.find_control_plane_node import list_api_servers, require_known_names, require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client

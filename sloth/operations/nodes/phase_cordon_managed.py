@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from functools import partial
 
 from sloth.errors import UsageError
-from sloth.managed.nodes import drain_members
-from sloth.managed.pools import ListMembers, warn_of_drain
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
+from sloth.managed.list_and_drain_nodes import drain_members
+from sloth.managed.reconcile_pools import ListMembers, warn_of_drain
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.operations.nodes.phase_cordon import set_node_cordon
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
 
 
 @dataclass(frozen=True)

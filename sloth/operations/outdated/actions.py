@@ -11,18 +11,18 @@ from sloth import registry
 from sloth.artifacts.http_download import Http, Refused, tls_context
 from sloth.config.default_addons import with_defaults
 from sloth.engine.fan_out import fan_out
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import MachinesError
-from sloth.managed import layout
-from sloth.managed.version_support import find_support
-from sloth.model.options import Options, Outcome
-from sloth.operations.outdated.databases import DATABASE, list_database_pins
+from sloth.managed import saved_pool_layout
+from sloth.managed.support_period_and_fee import find_support
+from sloth.model.common_command_options import Options, Outcome
+from sloth.operations.outdated.find_newer_releases import fetch_releases, find_newer_versions
+from sloth.operations.outdated.find_postgres_versions import DATABASE, list_database_pins
 from sloth.operations.outdated.pins import Pin, list_pins
-from sloth.operations.outdated.releases import fetch_releases, find_newer_versions
-from sloth.runtime.components import choose_components
+from sloth.runtime.choose_component_versions import choose_components
+from sloth.runtime.find_spec_files import is_cluster_selected
 from sloth.runtime.kubernetes_version import choose_cluster_version, pinned_version
-from sloth.runtime.spec import load_selected_spec, make_default_spec, state_of
-from sloth.runtime.spec_search import is_cluster_selected
+from sloth.runtime.load_spec_and_state import load_selected_spec, make_default_spec, state_of
 
 _OUTDATED_EXIT_CODE = 3
 
@@ -44,9 +44,9 @@ def list_outdated(options: Options, *, everything: bool, exit_code: bool) -> Out
     answers: dict[str, Any] = fan_out(jobs, title="list releases", stop=Stop("outdated"), width=8)
     data: dict[str, Any] = {}
     if service := registry.managed(spec.kubernetes.distribution):
-        runs = layout.parse_minor_version(version)
+        runs = saved_pool_layout.parse_minor_version(version)
         data["managed"] = find_support(spec, runs).as_dict()
-        newest = higher if (higher := layout.find_newest_minor(runs, *service.support)) != runs else ""
+        newest = higher if (higher := saved_pool_layout.find_newest_minor(runs, *service.support)) != runs else ""
         answers["service"] = {"kind": "cluster", "name": service.name, "pinned": runs, "patch": "", "newest": newest, "error": ""}
     rows = sorted(answers.values(), key=lambda row: (row["kind"], row["name"], row["pinned"]))
     code = _OUTDATED_EXIT_CODE if exit_code and any(row["newest"] for row in rows) else 0

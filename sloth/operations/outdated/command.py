@@ -9,8 +9,8 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 All = Annotated[bool, typer.Option("--all", help="Check all distributions, addons and installed clouds, not only the spec's.")]
 ExitCode = Annotated[bool, typer.Option("--exit-code", help="Exit with 3 if something has a newer release.")]
@@ -30,7 +30,7 @@ def register(app: typer.Typer) -> None:
 
 
 def _print_outcome(outcome: Outcome, options: Options) -> None:
-    from sloth.runtime.error_report import report_error
+    from sloth.runtime.show_errors import report_error
 
     typer.echo("\n".join([_format_outdated_table(outcome.data["pins"]), *outcome.data.get("managed", {}).get("notes", ())]))
     for warning in outcome.warnings:

@@ -10,15 +10,15 @@ from importlib import metadata
 
 from sloth import registry
 from sloth.addon_manager.definition import Addon, Release, catalogue
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.artifacts.mirror_layout import Variant
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.install_hints import PACKAGE
-from sloth.model.artifact import Need
+from sloth.model.kubernetes_version_rules import Components
+from sloth.model.node_binary_and_image_types import Need
 from sloth.model.spec import ClusterSpec
-from sloth.model.versions import Components
 from sloth.pulumi import cli_binary, plugins
-from sloth.runtime.components import list_distribution_needs
+from sloth.runtime.choose_component_versions import list_distribution_needs
 
 _GITHUB = re.compile(r"https://github\.com/([^/]+/[^/]+)/releases/")
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
 
 
 def register(app: typer.Typer) -> None:

@@ -6,26 +6,26 @@ from dataclasses import dataclass, replace
 
 from sloth import registry
 from sloth.config.load import load_recorded_spec
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.contracts.provider import Stops
 from sloth.errors import UsageError
 from sloth.managed.unsupported_commands import NO_START, NO_STOP
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import INDEPENDENT, RECOVERING, Command
-from sloth.model.options import Options, Outcome
-from sloth.model.phase import Phase, PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import INDEPENDENT, RECOVERING, Command
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.phase_and_request_types import Phase, PhaseRun
 from sloth.model.text_formatting import pluralize
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
+from sloth.phases.find_control_plane_node import require_running, require_working_server
 from sloth.phases.find_machines import Survey
-from sloth.phases.find_server import require_running, require_working_server
-from sloth.phases.inspect import Inspect
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.injected_tools import Tools
 from sloth.phases.kubernetes.await_ready import ClusterServices
-from sloth.runtime.artifacts import with_default_addons
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.lock_file import spec_folder
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.runtime.fetch_node_artifacts import with_default_addons
+from sloth.runtime.find_version_lock_file import spec_folder
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import load_selected_spec
 
 _STOP = Command("stop", INDEPENDENT, on_managed=NO_STOP)
 _START = Command("start", replace(RECOVERING, needs_control_plane=False), on_managed=NO_START)

@@ -6,25 +6,25 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 
+from sloth.cluster.change.node_change_workflow import change_nodes
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.result_text import describe_result
-from sloth.cluster.change.run import change_nodes
-from sloth.cluster.change_context import open_change_context
+from sloth.cluster.create_or_update_cluster import check_sites
 from sloth.cluster.data_loss_consent import Consent
-from sloth.cluster.up_action import check_sites
+from sloth.cluster.open_node_change_context import open_change_context
 from sloth.config.load import Loaded
-from sloth.contracts.state import State
+from sloth.contracts.state_backend_protocols import State
 from sloth.errors import Interrupted, ManyErrors, SlothError, StateError, flat
 from sloth.kube.applying.field_diff import diff_objects
-from sloth.kube.applying.plan import Change
+from sloth.kube.applying.plan_types import Change
 from sloth.kube.audit.non_api_changes import describe_change, log_change
 from sloth.kube.faults import UnknownKindError
 from sloth.kube.wire import Object
-from sloth.model.command_needs import READING, Command
-from sloth.model.options import Options, Outcome
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.plan import SERVER
-from sloth.model.record import Record
-from sloth.model.user import digest_losses
+from sloth.model.saved_cluster_state import Record
+from sloth.model.user_interaction import digest_losses
 from sloth.operations.reconcile.manifest_checks import precheck_manifests
 from sloth.operations.reconcile.preview import (
     ObjectPreview,
@@ -34,11 +34,11 @@ from sloth.operations.reconcile.preview import (
     check_history,
     open_reconcile_run,
 )
-from sloth.runtime.context import run_context
-from sloth.runtime.git_source import GitSource
+from sloth.runtime.load_spec_and_state import data_root
+from sloth.runtime.locate_spec_in_git import GitSource
+from sloth.runtime.refuse_wrong_spec import remember_unapplied_spec
+from sloth.runtime.run_context import run_context
 from sloth.runtime.skipped_nodes import with_errors, with_unreachable_nodes
-from sloth.runtime.spec import data_root
-from sloth.runtime.spec_conflicts import remember_unapplied_spec
 
 Prune = Callable[[Options, Loaded], Outcome]
 

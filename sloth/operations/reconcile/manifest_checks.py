@@ -7,12 +7,12 @@ from typing import Any
 
 from sloth.errors import ConnectError, KubernetesError, ManyErrors, SlothError, flat, raise_all
 from sloth.kube import ApiError, Client
-from sloth.kube.applying.proposal import Proposal
-from sloth.kube.applying.schema_findings import checked, collect_crd_schemas
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.report_schema_violations import checked, collect_crd_schemas
 from sloth.kube.losses.object_properties import group_of, is_custom
 from sloth.model.up_plan import UpPlan
-from sloth.runtime.git_files import GitFiles
 from sloth.runtime.git_manifest_diff import compare_commit_with_cluster, list_changes
+from sloth.runtime.read_commit_files import GitFiles
 
 _DEFINITION = "CustomResourceDefinition"
 _UNAVAILABLE = (502, 503, 504)

@@ -8,28 +8,28 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from sloth.cluster.change_context import allow_own_address
 from sloth.cluster.dry_run import DryRunResult, dry_run_up
+from sloth.cluster.open_node_change_context import allow_own_address
 from sloth.cluster.plan_table import build_sections
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError, StateError, UsageError
 from sloth.kube import Client
 from sloth.kube.applying.data_loss_consent import add_losses
-from sloth.kube.applying.plan import Change
-from sloth.kube.applying.proposal import Proposal
-from sloth.kube.losses.loss import destroys_data
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.plan_types import Change
+from sloth.kube.losses.write_and_loss_types import destroys_data
 from sloth.model.addon_plan import WHOLE_ADDON
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options
 from sloth.model.redaction import redact_field
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import MASK
 from sloth.model.up_plan import UpPlan
-from sloth.model.user import User
+from sloth.model.user_interaction import User
 from sloth.operations.reconcile.manifest_checks import compare_commit
-from sloth.runtime.git_files import GitFiles, open_commit_files, refuse_new_references
 from sloth.runtime.git_manifest_diff import format_object_name, list_changes, open_admin_client
-from sloth.runtime.git_source import GitSource, fetch_git_source
 from sloth.runtime.kubernetes_version import with_current_minor
-from sloth.runtime.spec import state_of
+from sloth.runtime.load_spec_and_state import state_of
+from sloth.runtime.locate_spec_in_git import GitSource, fetch_git_source
+from sloth.runtime.read_commit_files import GitFiles, open_commit_files, refuse_new_references
 
 _LONGEST_VALUE = 80
 

@@ -9,19 +9,19 @@ from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
 
-from sloth.backup.volumes import list_kept_volumes
-from sloth.certificates.distribution_capabilities import RenewsKubeletLogins
+from sloth.backup.query_node_volumes import list_kept_volumes
+from sloth.certificates.distribution_protocols import RenewsKubeletLogins
 from sloth.cluster.change.confirm import describe_removals, require_consent
+from sloth.cluster.change.node_change_workflow import change_nodes
 from sloth.cluster.change.pending import is_repeated_command
 from sloth.cluster.change.planning import Change, plan_change
+from sloth.cluster.change.pre_change_safety_review import Review, run_guards
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.result import Result
 from sloth.cluster.change.result_text import with_closing_messages
-from sloth.cluster.change.review import Review, run_guards
-from sloth.cluster.change.run import change_nodes
 from sloth.cluster.data_loss_consent import Consent
 from sloth.cluster.lost_volumes import LostVolumeReport, restore_lost_volumes, with_lost_volume_advice
-from sloth.cluster.volume_loss import (
+from sloth.cluster.predict_volume_loss import (
     Loss,
     find_volume_loss,
     refuse_data_loss,
@@ -29,28 +29,28 @@ from sloth.cluster.volume_loss import (
     with_volume_backups,
     with_volume_moves,
 )
-from sloth.config.differences import format_extra_edits_warning, list_node_edits
+from sloth.config.diff_against_applied_spec import format_extra_edits_warning, list_node_edits
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
 from sloth.managed.unsupported_commands import NO_RECOVERY
-from sloth.model.command_needs import ALL_SECRETS, CHANGING_NODES, READING, RECOVERING, Command, Gate, UnfinishedWork
+from sloth.model.command_preconditions import ALL_SECRETS, CHANGING_NODES, READING, RECOVERING, Command, Gate, UnfinishedWork
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.local_volume_types import REBUILT
 from sloth.model.lost_node_hints import REPLACING_DELETES, advise_replacement
 from sloth.model.maintenance_state import find_unfinished_job
-from sloth.model.node_selection import is_node_ready
-from sloth.model.options import Options, Outcome
+from sloth.model.match_affinity_and_taints import is_node_ready
 from sloth.model.pending_change import format_command_key
-from sloth.model.phase import Phase
+from sloth.model.phase_and_request_types import Phase
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.text_formatting import pluralize
-from sloth.model.volume import REBUILT
 from sloth.operations.recover import flow as recover
+from sloth.operations.recover.defer_control_plane_move_to_up import with_unfinished_move
 from sloth.operations.recover.diagnosis import REPAIRS_APPLYING_RECORD, Problem
 from sloth.operations.recover.flow import diagnosis_phases
 from sloth.operations.recover.replicated_volumes import LostCopies
-from sloth.operations.recover.unfinished_move import with_unfinished_move
-from sloth.phases.dependencies import Tools
 from sloth.phases.find_machines import Survey
+from sloth.phases.injected_tools import Tools
 from sloth.phases.unfinished_operations import (
     build_unchecked_import_error,
     find_blocker,
@@ -58,11 +58,11 @@ from sloth.phases.unfinished_operations import (
     is_unchecked_import,
 )
 from sloth.phases.volumes.guard import describe_data_recovery
-from sloth.runtime.applications import query_api
 from sloth.runtime.applied_spec import find_applied_spec, index_addons
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.state_sync.replaced_secrets import refuse_replaced_secrets
-from sloth.runtime.state_sync.spec_edits import is_any_path, is_in_spec
+from sloth.runtime.observe_applications import query_api
+from sloth.runtime.run_context import RunContext, run_context
+from sloth.runtime.state_sync.refuse_outdated_secrets import refuse_replaced_secrets
+from sloth.runtime.state_sync.refuse_outdated_spec import is_any_path, is_in_spec
 
 # A diagnosis needs no download: `_run_repairs` fetches for the repairs that prepare nodes.
 _RECOVER = Command("recover", READING, on_managed=NO_RECOVERY, artifacts="cached", secrets=ALL_SECRETS, applies_nodes=True)

@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import AllowDataLoss, dry_run_flag, yes_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import AllowDataLoss, dry_run_flag, yes_flag
 
 Yes = Annotated[bool, yes_flag("Repair without a confirmation. Nodes are recreated only if named.")]
 Replace = Annotated[

@@ -10,16 +10,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal, get_args
 
-from sloth.health import certificates
-from sloth.health.cluster_view import ETCD_LOG, View
-from sloth.health.containerd import find_damage
-from sloth.health.data_corruption import find_corruption_message
+from sloth.health import certificate_expiry
+from sloth.health.containerd_database_damage import find_damage
+from sloth.health.detect_corruption_in_logs import find_corruption_message
 from sloth.health.etcd import find_member, list_responding_nodes, read_members
-from sloth.health.finding import RECOVER
+from sloth.health.finding_constructors import RECOVER
+from sloth.health.rule_input_types import ETCD_LOG, View
 from sloth.health.unreachable import explain_unreachable, is_login_refused
-from sloth.model.facts import Facts
 from sloth.model.finding import Finding
 from sloth.model.lost_node_hints import REFRESH, advise_replacement
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.severity import Severity
 from sloth.model.unregistered_nodes import find_registering_unit, list_unregistered_nodes
 
@@ -252,7 +252,7 @@ def _find_expired_certs_on_node(case: DiagnosisInput, name: str) -> list[Problem
 
     A plugin may be unable to renew a kubelet's certificate.
     """
-    mine = [each for each in certificates.list_certificates(case.view) if each.node == name]
+    mine = [each for each in certificate_expiry.list_certificates(case.view) if each.node == name]
     gone = [each for each in mine if (days := each.days(case.view.now)) is not None and days < 0]
     kubelets = {file.name for file in case.view.certificates if not (file.control_plane or file.renewable)}
 

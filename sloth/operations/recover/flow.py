@@ -5,27 +5,27 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from sloth.certificates.kubelets import RenewKubeletLogins
-from sloth.certificates.renew import RenewCertificates
-from sloth.cluster.node_versions import SelectNodeVersions
-from sloth.cluster.up import list_up_phases
-from sloth.model.maintenance import get_local_node_name
-from sloth.model.phase import Phase
-from sloth.operations.recover.containerd import ResetContainerd
+from sloth.certificates.renew_control_plane_phase import RenewCertificates
+from sloth.certificates.sign_kubelet_certificates import RenewKubeletLogins
+from sloth.cluster.select_versions_during_upgrade import SelectNodeVersions
+from sloth.cluster.up_phases import list_up_phases
+from sloth.model.maintenance_settings import get_local_node_name
+from sloth.model.phase_and_request_types import Phase
+from sloth.operations.recover.diagnose_and_repair_phases import Diagnose, PrepareAgain, RemoveDamagedMembers, StartServices
 from sloth.operations.recover.diagnosis import Problem
-from sloth.operations.recover.phase import Diagnose, PrepareAgain, RemoveDamagedMembers, StartServices
+from sloth.operations.recover.reset_containerd_database import ResetContainerd
 from sloth.phases.addons.apply import Addons
 from sloth.phases.addons.packages import AddonPackages
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
+from sloth.phases.admit_invited_hosts import ReadInvitationCalls
+from sloth.phases.collect_health_data import HealthProbe
 from sloth.phases.find_machines import Survey
-from sloth.phases.health_probe import HealthProbe
-from sloth.phases.inspect import Inspect
-from sloth.phases.invitations import ReadInvitationCalls
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.injected_tools import Tools
 from sloth.phases.kubernetes.await_ready import ClusterServices
-from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
-from sloth.phases.kubernetes.register_nodes import RegisterNodes
-from sloth.phases.nodes.old_nodes import RetireOldNodes
+from sloth.phases.kubernetes.reregister_deleted_nodes import RegisterNodes
+from sloth.phases.kubernetes.save_admin_kubeconfig import ReadKubeconfig
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.nodes.keep_until_replaced import RetireOldNodes
 
 
 def diagnosis_phases(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list[Phase]:

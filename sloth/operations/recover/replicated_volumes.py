@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from sloth.cluster.volume_restore.rebuild import LostReplicas, find_lost_replicas, rebuild_replicas
+from sloth.cluster.volume_restore.rebuild_lost_replicas import LostReplicas, find_lost_replicas, rebuild_replicas
 from sloth.model.replicated_volumes import may_have_replicated_volumes
 from sloth.operations.recover.diagnosis import Problem
-from sloth.runtime.context import RunContext
+from sloth.runtime.run_context import RunContext
 
 
 @dataclass(frozen=True)

@@ -12,15 +12,15 @@ from sloth.kube import EVERYWHERE, AsyncClient
 from sloth.kube.faults import UnknownKindError
 from sloth.kube.wire import Object, fault
 from sloth.model.spec import ScanSpec
-from sloth.operations.scan import isolation
-from sloth.operations.scan.osv import check_osv
-from sloth.security import exposure, pod_security, vulnerabilities
+from sloth.operations.scan import network_isolation_checks
+from sloth.operations.scan.look_up_go_vulnerabilities import check_osv
+from sloth.security import check_network_exposure, pod_security, vulnerabilities
 from sloth.security.accepted_findings import apply_exceptions
-from sloth.security.components import identify_runc, list_components
 from sloth.security.end_of_life import check_end_of_life
-from sloth.security.finding import NodeScan, NotChecked, ScanReport, Severity, abbreviate_names, severity_rank
-from sloth.security.rbac import check_rbac
-from sloth.security.source_ranges import GROUPS_SINCE, find_ignored_ranges
+from sloth.security.find_excessive_rbac import check_rbac
+from sloth.security.find_ignored_source_ranges import GROUPS_SINCE, find_ignored_ranges
+from sloth.security.finding_types import NodeScan, NotChecked, ScanReport, Severity, abbreviate_names, severity_rank
+from sloth.security.list_software_versions import identify_runc, list_components
 from sloth.security.vulnerabilities import ImageVulnerability, normalize_image
 
 _FINDINGS, _INCOMPLETE = 4, 5  # as of `sloth health`
@@ -133,8 +133,8 @@ class _Scan:
             *(self._list(kind, area) for kind in _REPORTS),
         )
         pods = [each for each in pods if (each.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
-        self.report.add([*exposure.check_services(services), *exposure.check_host_ports(pods)])
-        self.report.add(exposure.check_bypassed_ranges(services, pods))
+        self.report.add([*check_network_exposure.check_services(services), *check_network_exposure.check_host_ports(pods)])
+        self.report.add(check_network_exposure.check_bypassed_ranges(services, pods))
         await self._check_isolation(pods, settings)
         # The controllers of clouds run in namespaces that are named after their addons.
         await self._check_source_ranges(services, {each["metadata"]["namespace"] for each in pods})
@@ -150,14 +150,14 @@ class _Scan:
         self._check_images(images, [*settings.trivy, *(vulnerabilities.read_operator_report(x) for one in reports for x in one)])
 
     async def _check_isolation(self, pods: Sequence[Object], settings: Settings) -> None:
-        if not (names := isolation.list_isolatable_applications(pods)):
+        if not (names := network_isolation_checks.list_isolatable_applications(pods)):
             return
         try:
             policies = await self.client.list("networkpolicies.networking.k8s.io", EVERYWHERE)
         except SlothError as error:
             self.report.add([NotChecked("exposure", error.summary)])
         else:
-            self.report.add(isolation.check_isolation(names, policies, settings.enforces_policies))
+            self.report.add(network_isolation_checks.check_isolation(names, policies, settings.enforces_policies))
 
     async def _check_source_ranges(self, services: Sequence[Object], addons: set[str]) -> None:
         namespace, name = GROUPS_SINCE
@@ -167,7 +167,7 @@ class _Scan:
             self.report.add([NotChecked("exposure", error.summary)])
             return
         since = next((each["metadata"]["creationTimestamp"] for each in maps if each["metadata"]["name"] == name), "")
-        self.report.add(map(exposure.report_ignored_ranges, find_ignored_ranges(services, addons, since)))
+        self.report.add(map(check_network_exposure.report_ignored_ranges, find_ignored_ranges(services, addons, since)))
 
     def _check_images(self, running: Sequence[str], reports: Sequence[tuple[str, list[ImageVulnerability]]]) -> None:
         flaws: dict[str, list[ImageVulnerability]] = {}

@@ -6,23 +6,28 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Scannable
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.model.cis import CisLayout
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command
+from sloth.model.cis_scan_distribution_layout import CisLayout
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options
 from sloth.model.node import Node
-from sloth.model.options import Options
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, Result, run_step
+from sloth.model.node_step_types import Ask, Result, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load_selected_spec
-from sloth.security.cis import evaluate_nodes
-from sloth.security.exposure import check_bypassed_firewalls, check_cloud_firewall, check_open_ports, check_trusted_networks
-from sloth.security.finding import NodeScan, NotChecked, ScanReport
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import run_context
+from sloth.security.check_network_exposure import (
+    check_bypassed_firewalls,
+    check_cloud_firewall,
+    check_open_ports,
+    check_trusted_networks,
+)
+from sloth.security.evaluate_cis_controls import evaluate_nodes
+from sloth.security.finding_types import NodeScan, NotChecked, ScanReport
 from sloth.security.node_probe import NodeProbeResult, build_probe_script, parse_probe_output
 
 

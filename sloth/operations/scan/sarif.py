@@ -8,7 +8,7 @@ from typing import Any
 from urllib.parse import quote
 
 from sloth import __version__
-from sloth.security.finding import ScanFinding, ScanReport
+from sloth.security.finding_types import ScanFinding, ScanReport
 
 _SCHEMA = "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json"
 _LEVELS = {"critical": ("error", "9.5"), "high": ("error", "8.0"), "medium": ("warning", "5.5"), "low": ("note", "2.0")}

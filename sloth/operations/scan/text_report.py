@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from sloth.model.markdown import format_inline_code
+from sloth.model.markdown_quoting import format_inline_code
 from sloth.model.text_formatting import make_printable, pluralize
 from sloth.security.cis_controls import BENCHMARK
-from sloth.security.finding import SEVERITIES, ScanFinding, ScanReport, abbreviate_names
+from sloth.security.finding_types import SEVERITIES, ScanFinding, ScanReport, abbreviate_names
 
 _MAX_CHECKS_SHOWN = 100  # that are shown
 _MAX_LINES_PER_CHECK = 10  # of one check

@@ -6,36 +6,36 @@ from pathlib import Path
 from typing import Any
 
 from sloth.backup.state_entries import IMPORT_KEYS, get_keyring, lacks_private_key, with_merged_keys
-from sloth.contracts.state import StoredState, Version, hold_lock
+from sloth.contracts.state_backend_protocols import StoredState, Version, hold_lock
 from sloth.errors import KubernetesError, SlothError, StateError, UsageError
-from sloth.files.yaml_writer import yaml_text
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import format_short_list
-from sloth.operations.state import export_import
-from sloth.operations.state.export_file import read_export, refuse_existing_file, write_export
-from sloth.operations.state.export_keys import EXPORT_PHRASE_VARIABLE, choose_export_keys
+from sloth.operations.state import export_import_files_and_notes
+from sloth.operations.state.choose_export_encryption_key import EXPORT_PHRASE_VARIABLE, choose_export_keys
 from sloth.operations.state.first_backup_key import ensure_backup_key
-from sloth.operations.state.rollback_keys import (
+from sloth.operations.state.keep_new_keys_on_rollback import (
     describe_key_changes,
     describe_restarted_rotation,
     with_fresh_join_tokens,
     with_later_keys,
     with_newer_rotations,
 )
-from sloth.operations.state.undecryptable_record import keep_undecryptable_record
-from sloth.operations.state.unpack import plan_unpacking
+from sloth.operations.state.preserve_undecryptable_state import keep_undecryptable_record
+from sloth.operations.state.read_and_write_export_file import read_export, refuse_existing_file, write_export
+from sloth.operations.state.unpack_exported_spec_files import plan_unpacking
 from sloth.runtime.backup_export import build_export_command
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.destructive_command_dry_run import end_dry_run
 from sloth.runtime.fetch_state import fetch_if_missing
+from sloth.runtime.find_spec_files import find_nearest_spec
+from sloth.runtime.load_spec_and_state import cluster_name, data_root, list_cluster_names, peek_record, state_address, state_of
 from sloth.runtime.pulumi import remove_pulumi_locks, write_pulumi_state
-from sloth.runtime.spec import cluster_name, data_root, list_cluster_names, peek_record, state_address, state_of
-from sloth.runtime.spec_search import find_nearest_spec
 from sloth.runtime.state_move import retire_local_state
+from sloth.state.diff_revisions import diff_records, format_differences
 from sloth.state.export_file import Export, dump_export
 from sloth.state.passphrase import read_given_passphrase
-from sloth.state.record_diff import diff_records, format_differences
 from sloth.state.record_json import to_masked_dict
 
 
@@ -45,7 +45,7 @@ def list_clusters(options: Options) -> Outcome:
     location = options.state or str(data_root(options))
 
     def show(chosen: Options) -> None:
-        from sloth.operations.state.table import print_cluster_table
+        from sloth.operations.state.print_state_list_tables import print_cluster_table
 
         print_cluster_table(data, chosen, location)
 
@@ -73,7 +73,7 @@ def list_versions(options: Options) -> Outcome:
     data = {"cluster": name, "locked": state.holder, "versions": [_build_revision_row(version) for version in state.versions()]}
 
     def show(chosen: Options) -> None:
-        from sloth.operations.state.table import print_revision_table
+        from sloth.operations.state.print_state_list_tables import print_revision_table
 
         print_revision_table(data, chosen)
 
@@ -133,7 +133,7 @@ def export_record(
             raise
         return _export_undecryptable_record(name, file, sealed, error)
     is_current = not revision or sealed == state.sealed()
-    export = export_import.gather_export(options, record, is_current=is_current)
+    export = export_import_files_and_notes.gather_export(options, record, is_current=is_current)
     if reveal and not yes:
         confirm(options.user, f"{file} will contain every key of {name} in plain text. Write it?")
     is_script = yes or options.output == "json"  # released ones must not wait for a passphrase, even on a terminal
@@ -141,13 +141,13 @@ def export_record(
     write_export(file, dump_export(export, chosen.keys if chosen else None))
     is_portable = chosen is None or chosen.is_portable
     if is_portable and is_current:
-        export_import.save_export_note(options, export, file)
+        export_import_files_and_notes.save_export_note(options, export, file)
     if lacks_private_key(record):
         warnings.append(f"{file} lacks the private backup key, and opens no new backup. To get that key first: {IMPORT_KEYS}")
     warnings += [] if get_keyring(record) or revision else [f"{file} has no backup key, and opens no backup"]
     lines = [
         f"exported {name} to {file}" + (", unencrypted: keep it safe" if reveal else ""),
-        *export_import.describe_export_content(export),
+        *export_import_files_and_notes.describe_export_content(export),
     ]
     if chosen and is_portable:
         lines.append(f"it opens with {chosen.opens_with}; keep the file away from this machine")
@@ -187,21 +187,21 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
     end_dry_run(options, *warnings, becomes, *(f"{path} is created." for path in written))
     with hold_lock(state, "state import"):
         keep_undecryptable_record(options, state, name)
-        is_in_use = export_import.is_record_already_here(options, record)
+        is_in_use = export_import_files_and_notes.is_record_already_here(options, record)
         if unpacking.new or not is_in_use:
-            export_import.save_import_note(options, export, unpacking)
-        marked = with_fresh_join_tokens(record if is_in_use else export_import.mark_imported(record))
+            export_import_files_and_notes.save_import_note(options, export, unpacking)
+        marked = with_fresh_join_tokens(record if is_in_use else export_import_files_and_notes.mark_imported(record))
         saved = state.restore(with_newer_rotations(marked, peek_record(options, name)))
         write_pulumi_state(name, data_root(options), state_address(options, name), export.stacks)
-    more = [*export_import.unpack_files(options, saved, unpacking), *describe_restarted_rotation(record, saved)]
-    if not export_import.needs_key_file(file):
-        export_import.save_export_note(options, export, file)
+    more = [*export_import_files_and_notes.unpack_files(options, saved, unpacking), *describe_restarted_rotation(record, saved)]
+    if not export_import_files_and_notes.needs_key_file(file):
+        export_import_files_and_notes.save_export_note(options, export, file)
     data = {"cluster": name, "revision": saved.revision, "from": record.revision, **({"files": written} if written else {})}
     lines = [f"{name}: imported the state from {file} as revision {saved.revision}"]
     lines += retire_local_state(options, record)
     lines += [f"wrote {format_short_list(written)}"] if written else []
-    lines += [*more, *export_import.describe_prerequisites(export)]
-    lines += export_import.advise_after_import(
+    lines += [*more, *export_import_files_and_notes.describe_prerequisites(export)]
+    lines += export_import_files_and_notes.advise_after_import(
         options, record, unpacking, is_new_here=record.founded and not (there or is_in_use)
     )
     return Outcome("StateImport", data=data, text="\n".join(lines), warnings=(*warnings, *more))

@@ -9,10 +9,10 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes, secrets_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes, secrets_flag
 
 Revision = Annotated[
     int, typer.Argument(min=0, help="Revision from `sloth state list`. Default: the current one.", show_default=False)

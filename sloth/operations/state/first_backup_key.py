@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from sloth.backup.keys import generate_backup_keys
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
 from sloth.backup.state_entries import get_keyring, with_keys
-from sloth.contracts.state import State, hold_lock
+from sloth.contracts.state_backend_protocols import State, hold_lock
 from sloth.errors import Interrupted, ManyErrors, SlothError, StateError, flat
-from sloth.model.command_needs import Command, Gate, UnfinishedWork
-from sloth.model.options import Options
-from sloth.runtime.restart import restart_after_catch_up
-from sloth.runtime.spec import load_selected_spec
+from sloth.model.command_preconditions import Command, Gate, UnfinishedWork
+from sloth.model.common_command_options import Options
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.rerun_after_state_update import restart_after_catch_up
 
 
 def ensure_backup_key(options: Options, state: State) -> list[str]:
@@ -33,7 +33,7 @@ def _create_key_in_cluster(options: Options) -> list[str]:
 
     Otherwise a colleague's first backup would create another key.
     """
-    from sloth.runtime.context import run_context  # loads the SSH library
+    from sloth.runtime.run_context import run_context  # loads the SSH library
 
     def create() -> None:
         with run_context(

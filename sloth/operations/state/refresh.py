@@ -8,33 +8,33 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from sloth.backup.state_entries import is_unchecked_import
-from sloth.cluster.refresh.comparison import Adopts, Comparison, compare_state_with_cluster
-from sloth.cluster.refresh.node_acceptance import NOT_ACCEPTED, accept_node
-from sloth.cluster.takeover.backup_keys import fetch_missing_keys
-from sloth.cluster.takeover.newest_state import find_newer_state
+from sloth.cluster.refresh.compare_state_with_cluster import Adopts, Comparison, compare_state_with_cluster
+from sloth.cluster.refresh.verify_and_adopt_node import NOT_ACCEPTED, accept_node
+from sloth.cluster.takeover.fetch_backup_keys import fetch_missing_keys
+from sloth.cluster.takeover.fetch_newest_state import find_newer_state
 from sloth.config.schema_formats import extract_host_key
 from sloth.errors import CaughtUp, Interrupted, SlothError, StateError, UsageError, raise_all
-from sloth.health.cluster_view import UNREACHABLE_REASON
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import RECOVERING, Command
+from sloth.health.rule_input_types import UNREACHABLE_REASON
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import RECOVERING, Command
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.created_resources import read_created_resources
 from sloth.model.lost_node_hints import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
 from sloth.model.missed_changes import UPGRADE, add_missed_change
-from sloth.model.options import Options, Outcome
-from sloth.model.phase import Phase, PhaseRun, UpdateRecord
+from sloth.model.phase_and_request_types import Phase, PhaseRun, UpdateRecord
 from sloth.model.text_formatting import format_short_list
-from sloth.phases.connect import Connect
 from sloth.phases.find_machines import list_provider_names
 from sloth.phases.hosts.uninstall import record_host_logins
-from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
+from sloth.phases.kubernetes.save_admin_kubeconfig import ReadKubeconfig
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.machines.choose_cloud_placements import choose_placements, with_placements
 from sloth.phases.machines.create import build_machine_request
-from sloth.phases.machines.preflight import choose_placements, with_placements
-from sloth.runtime.components import choose_components
+from sloth.runtime.choose_component_versions import choose_components
 from sloth.runtime.confirmation import ask_yes_no
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.restart import restart_after_catch_up
-from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.state_sync.user_key_marker import has_authorized_keys
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.rerun_after_state_update import restart_after_catch_up
+from sloth.runtime.run_context import RunContext, run_context
+from sloth.runtime.state_sync.remember_ssh_key_access import has_authorized_keys
 
 _REFRESH = Command("state-refresh", replace(RECOVERING, needs_control_plane=False), merges_state=True)
 

@@ -12,22 +12,22 @@ from shlex import quote
 from sloth.config.load import Loaded
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import ManyErrors, SlothError
-from sloth.health.report import assess_health
+from sloth.health.run_rules_and_report import assess_health
 from sloth.managed.unsupported_commands import NO_NODE_LOGS
-from sloth.model.command_needs import READING, Command
-from sloth.model.options import Options, Outcome
+from sloth.model.command_preconditions import READING, Command
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.secret import Secret
-from sloth.operations.support.bundle import write_bundle
-from sloth.operations.support.cluster_secrets import ReadSecrets
 from sloth.operations.support.collect import build_collection_script, list_local_files, list_node_files
+from sloth.operations.support.read_secrets_for_masking import ReadSecrets
 from sloth.operations.support.redact import learn_referenced_secrets, redact_spec, redact_text
+from sloth.operations.support.write_and_unpack_bundle import write_bundle
+from sloth.phases.collect_health_data import HealthProbe, build_health_view
 from sloth.phases.discovery import connect_phases
 from sloth.phases.find_machines import list_stopped_or_lost_nodes
-from sloth.phases.health_probe import HealthProbe, build_health_view
 from sloth.phases.run_command import CommandResult, RunCommand
-from sloth.runtime.context import run_context
-from sloth.runtime.health_view import complete_view
-from sloth.runtime.spec import data_root, load_selected_spec
+from sloth.runtime.gather_health_facts import complete_view
+from sloth.runtime.load_spec_and_state import data_root, load_selected_spec
+from sloth.runtime.run_context import run_context
 
 
 def create_bundle(options: Options, file: Path | None, lines: int) -> Outcome:

@@ -15,7 +15,7 @@ from shlex import quote
 from sloth import __version__
 from sloth.build_commit import find_commit
 from sloth.phases.run_command import CommandResult
-from sloth.runtime.logs import find_recent_logs
+from sloth.runtime.rotate_run_logs import find_recent_logs
 
 _SECTION = re.compile(r"^=== (\S+)\n(.*?)(?=^=== \S+\n|\Z)", re.MULTILINE | re.DOTALL)
 

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model import secret_variables
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import output_path_flag
+from sloth.model import hide_secret_env_variables
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import output_path_flag
 
 if TYPE_CHECKING:
     from sloth.model.secret import Secret
@@ -38,7 +38,7 @@ def register(group: typer.Typer) -> None:
     @subcommand(group, "open")
     def open_(options: Options, file: File, *, to: Folder = Path()) -> Outcome:
         """Decrypt and unpack a support file. Asks for the passphrase, or reads SLOTH_SUPPORT_PASSPHRASE."""
-        from sloth.operations.support.bundle import unpack_bundle
+        from sloth.operations.support.write_and_unpack_bundle import unpack_bundle
 
         found = [str(path) for path in unpack_bundle(file, _read_passphrase(), to)]
         return Outcome("SupportOpened", data={"files": found}, text="\n".join(found))
@@ -48,7 +48,7 @@ def _read_passphrase() -> Secret:
     """Read the passphrase from the environment, or else prompt for it. Raises UsageError without a terminal."""
     from sloth.model.secret import Secret
 
-    if found := secret_variables.get_environment_with_secrets().get(SUPPORT_PHRASE_VARIABLE):
+    if found := hide_secret_env_variables.get_environment_with_secrets().get(SUPPORT_PHRASE_VARIABLE):
         return Secret(found)
     if not sys.stdin.isatty():
         raise UsageError(

@@ -14,15 +14,15 @@ from typing import Any
 
 from sloth.addon_manager.definition import load_addon_for_spec
 from sloth.config.load import Loaded
-from sloth.config.show import render_effective_spec
-from sloth.contracts.secret_ref import resolve
+from sloth.config.render_effective_spec import render_effective_spec
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.errors import SlothError
+from sloth.manifests.addon_source_cache import ExternalAddons
 from sloth.manifests.chart_values import ChartValues
-from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.redaction import SecretValues, hide_secrets, may_be_token, redact, register_secrets_for_masking
 from sloth.model.secret import MASK, learn
 from sloth.model.spec import AddonSpec
-from sloth.runtime.lock_file import spec_folder
+from sloth.runtime.find_version_lock_file import spec_folder
 
 _HOST_TEXTS = ("content", "onChange", "run", "unless", "undo")
 

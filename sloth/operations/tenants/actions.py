@@ -8,27 +8,29 @@ from pathlib import Path
 from typing import Any
 
 from sloth import tracing
-from sloth.applications.domain_ownership import POLICY, apply_ownership_policy
+from sloth.applications.enforce_domain_ownership import POLICY, apply_ownership_policy
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.losses import find_losses
-from sloth.model.options import Options, Outcome
-from sloth.model.user import UNLISTED
-from sloth.operations.tenants import cluster_tenants, storage_templates, table
-from sloth.operations.tenants.edit import edit_tenant, read_settings
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.user_interaction import UNLISTED
+from sloth.operations.tenants import print_command_output, read_compare_and_delete, storage_class_templates
 from sloth.operations.tenants.isolation_checks import check_domains, list_isolation_gaps
+from sloth.operations.tenants.load_tenant_spec import load_tenant
+from sloth.operations.tenants.merge_flags_into_settings import edit_tenant, read_settings
 from sloth.operations.tenants.pod_security_level import with_pod_security_level
-from sloth.operations.tenants.spec import load_tenant
-from sloth.runtime import api_access
-from sloth.runtime.audit import WriteLog
+from sloth.runtime import connect_kubernetes_client
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.write_audit_log import WriteLog
 
 
 @contextmanager
 def _open_admin_client(options: Options) -> Iterator[Client]:
     """Open a client of the selected cluster with administrator permissions. Raises SlothError."""
-    with Client(api_access.connection(options), observers=[WriteLog(options), *tracing.list_observers()]) as client:
+    with Client(
+        connect_kubernetes_client.connection(options), observers=[WriteLog(options), *tracing.list_observers()]
+    ) as client:
         yield client
 
 
@@ -48,15 +50,15 @@ def create_tenant(
         if file is None:
             named = [key for key, value in flags.items() if value is not None]
             wanted = edit_tenant(wanted, named, read_settings(client, name), removals)
-        plan = cluster_tenants.plan_tenant_changes(client, with_pod_security_level(client, wanted, warn))
+        plan = read_compare_and_delete.plan_tenant_changes(client, with_pod_security_level(client, wanted, warn))
         check_domains(client, wanted)
         for gap in list_isolation_gaps(client, wanted):
             warn(gap)
-        going = cluster_tenants.list_planned_changes(plan)
+        going = read_compare_and_delete.list_planned_changes(plan)
         lost = [loss.text for loss in plan.losses]
         if going and (plan.plan.before or lost) and not yes:
-            confirm(options.user, "\n".join([table.format_changes(going), *lost, f"Change the tenant {name}?"]))
-        end_dry_run(options, *([table.format_changes(going), *lost] if going else []))
+            confirm(options.user, "\n".join([print_command_output.format_changes(going), *lost, f"Change the tenant {name}?"]))
+        end_dry_run(options, *([print_command_output.format_changes(going), *lost] if going else []))
         for sentence in lost:
             warn(sentence)
         if going:
@@ -64,41 +66,41 @@ def create_tenant(
         if apply_ownership_policy(client) and not going:
             going = [{"action": "change", "kind": "ValidatingAdmissionPolicy", "name": POLICY, "fields": []}]
         for source in wanted.spec["allowFrom"]:
-            if not cluster_tenants.find_namespace(client, source):
+            if not read_compare_and_delete.find_namespace(client, source):
                 warn(f"allowFrom: namespace {source} not found; for an Ingress controller, use --ingress")
-    text = f"{name}: {table.format_change_counts(going)}" if going else f"{name}: nothing to change"
+    text = f"{name}: {print_command_output.format_change_counts(going)}" if going else f"{name}: nothing to change"
     return Outcome("TenantCreated", data={"name": name, "changes": going}, text=text, warnings=tuple(warnings))
 
 
 def list_tenants(options: Options) -> Outcome:
     """List all tenants. Raises SlothError."""
     with _open_admin_client(options) as client:
-        data = {"tenants": cluster_tenants.read_tenants(client)}
-    return Outcome("Tenants", data=data, show=lambda chosen: table.print_tenant_table(data, chosen))
+        data = {"tenants": read_compare_and_delete.read_tenants(client)}
+    return Outcome("Tenants", data=data, show=lambda chosen: print_command_output.print_tenant_table(data, chosen))
 
 
 def show_tenant(options: Options, name: str) -> Outcome:
     """Describe one tenant. Raises SlothError."""
     with _open_admin_client(options) as client:
-        data = cluster_tenants.describe_tenant(client, name)
-    return Outcome("Tenant", data=data, show=lambda chosen: table.print_tenant_details(data, chosen))
+        data = read_compare_and_delete.describe_tenant(client, name)
+    return Outcome("Tenant", data=data, show=lambda chosen: print_command_output.print_tenant_details(data, chosen))
 
 
 def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
     """Delete a tenant with everything in its namespace. Raises SlothError."""
     with _open_admin_client(options) as client:
-        losses = client.run(find_losses("delete", cluster_tenants.require_tenant_namespace(client, name)))
+        losses = client.run(find_losses("delete", read_compare_and_delete.require_tenant_namespace(client, name)))
         warnings = tuple(loss.text for loss in losses)
-        lost = cluster_tenants.count_objects_to_delete(client, name)
+        lost = read_compare_and_delete.count_objects_to_delete(client, name)
         if yes:
             for warning in warnings:
                 options.user.warn(warning)
         else:
-            overview = [table.format_deleted_objects(lost)] if lost or not losses else []
+            overview = [print_command_output.format_deleted_objects(lost)] if lost or not losses else []
             confirm(options.user, "\n".join([*overview, *warnings, f"Delete the tenant {name} and all this?"]))
             end_dry_run(options)
             _refuse_new_losses(client, name, warnings)
-        cluster_tenants.delete_tenant_and_wait(client, name)
+        read_compare_and_delete.delete_tenant_and_wait(client, name)
         apply_ownership_policy(client)
     data = {"name": name, "lost": lost, "losses": [loss.as_data() for loss in losses]}
     return Outcome("TenantDeleted", data=data, text=f"{name}: deleted", warnings=warnings)
@@ -106,7 +108,7 @@ def delete_tenant(options: Options, name: str, *, yes: bool) -> Outcome:
 
 def _refuse_new_losses(client: Client, name: str, shown: Collection[str]) -> None:
     """Raise KubernetesError if the tenant gained more data while the confirmation prompt was open."""
-    losses = client.run(find_losses("delete", cluster_tenants.require_tenant_namespace(client, name)))
+    losses = client.run(find_losses("delete", read_compare_and_delete.require_tenant_namespace(client, name)))
     if new := [loss.text for loss in losses if loss.needs_consent and loss.text not in shown]:
         summary = f"the tenant {name} has got more data: nothing was deleted"
         raise KubernetesError(
@@ -117,7 +119,7 @@ def _refuse_new_losses(client: Client, name: str, shown: Collection[str]) -> Non
 def show_storage_templates(options: Options, template: str) -> Outcome:
     """Show one StorageClass template as a manifest, or list all templates. Raises UsageError for an unknown template."""
     if template:
-        text = storage_templates.read_template(template)
+        text = storage_class_templates.read_template(template)
         return Outcome("StorageClass", data={"name": template, "manifest": text}, text=text)
-    data = {"templates": storage_templates.list_templates()}
-    return Outcome("StorageClasses", data=data, show=lambda chosen: table.print_template_table(data, chosen))
+    data = {"templates": storage_class_templates.list_templates()}
+    return Outcome("StorageClasses", data=data, show=lambda chosen: print_command_output.print_template_table(data, chosen))

@@ -9,10 +9,10 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes
 
 Name = Annotated[str, typer.Argument(metavar="NAME", help="The tenant, and its namespace.")]
 From = Annotated[

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from sloth.applications.credentials import list_escalation_risks
-from sloth.applications.domain_ownership import list_routed_hosts, read_assignments
-from sloth.applications.ingress import matches_any_domain
+from sloth.applications.enforce_domain_ownership import list_routed_hosts, read_assignments
+from sloth.applications.issue_and_revoke_access_tokens import list_escalation_risks
+from sloth.applications.render_site_ingress import matches_any_domain
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.operations.tenants.spec import Tenant
+from sloth.operations.tenants.load_tenant_spec import Tenant
 
 
 def check_domains(client: Client, tenant: Tenant) -> None:

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from sloth.kube import ApiError, Client
-from sloth.kube.pod_security import ENFORCE
-from sloth.operations.tenants.spec import Tenant
+from sloth.kube.pod_security_violations import ENFORCE
+from sloth.operations.tenants.load_tenant_spec import Tenant
 
 # `baseline` admits it, `restricted` does not.
 _PLAIN_POD = {"metadata": {"generateName": "sloth-trial-"}, "spec": {"containers": [{"name": "trial", "image": "trial"}]}}

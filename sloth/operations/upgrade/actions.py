@@ -9,40 +9,45 @@ from typing import Any
 
 from sloth import registry
 from sloth.backup.state_entries import build_status_summary
-from sloth.config.differences import format_extra_edits_warning, list_edited_settings
+from sloth.config.diff_against_applied_spec import format_extra_edits_warning, list_edited_settings
 from sloth.config.load import Loaded
 from sloth.errors import UsageError
 from sloth.managed.unsupported_commands import NO_BATCH, refuse_managed
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command, Gate, UnfinishedWork
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import READING, Command, Gate, UnfinishedWork
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.kubernetes_version_rules import Components, format_minor_version, list_upgrade_targets, matches_requested_version
+from sloth.model.saved_cluster_state import Record
 from sloth.model.severity import Severity
-from sloth.model.versions import Components, format_minor_version, list_upgrade_targets, matches_requested_version
 from sloth.node_setup.kubelet_defaults import advise_memory_reserve
 from sloth.operations.upgrade.etcd_plan import plan_etcd
 from sloth.operations.upgrade.flow import apply_phases, plan_phases, runtime_patch_phases
+from sloth.operations.upgrade.format_node_order import describe_upgrade_order
 from sloth.operations.upgrade.inspect import Inspection
 from sloth.operations.upgrade.managed_actions import plan_managed_upgrade, upgrade_managed_cluster
-from sloth.operations.upgrade.node_order import describe_upgrade_order
-from sloth.operations.upgrade.phase_begin import check_cluster_for_upgrade, refuse_blocked_upgrade
+from sloth.operations.upgrade.phase_check_snapshot_and_begin import check_cluster_for_upgrade, refuse_blocked_upgrade
 from sloth.operations.upgrade.phase_inspect import is_running_target_version, read_inspection, require_kubectl, require_upgrades
-from sloth.operations.upgrade.phase_outage import PredictUpgradeOutages, plan_worker_batches
+from sloth.operations.upgrade.phase_predict_outage import PredictUpgradeOutages, plan_worker_batches
 from sloth.operations.upgrade.target_version import choose_target_version, propose_target_version
-from sloth.phases.nodes.rolling.batches import RolloutSettings, resolve_rollout_settings
-from sloth.phases.nodes.rolling.checks import map_server_addresses
-from sloth.phases.nodes.rolling.finding import finding_to_json
+from sloth.phases.nodes.rolling.build_preflight_findings import finding_to_json
+from sloth.phases.nodes.rolling.preflight_checks import map_server_addresses
+from sloth.phases.nodes.rolling.split_into_batches import RolloutSettings, resolve_rollout_settings
 from sloth.runtime.applied_spec import load_for_runtime_patch, select_upgrade_settings, with_applied_runtimes
-from sloth.runtime.architectures import expected_architectures
-from sloth.runtime.artifacts import prepare_delivery
 from sloth.runtime.confirmation import confirm, require_interactive_user
-from sloth.runtime.context import RunContext, run_context
+from sloth.runtime.detect_cpu_architectures import expected_architectures
+from sloth.runtime.fetch_node_artifacts import prepare_delivery
+from sloth.runtime.find_containerd_runc_patches import describe_patches, find_runtime_patches, with_runtime_patches
+from sloth.runtime.find_newest_kubernetes_patch import available_versions
 from sloth.runtime.kubernetes_version import untested_warnings, with_current_minor
-from sloth.runtime.latest_versions import available_versions
-from sloth.runtime.runtime_patches import describe_patches, find_runtime_patches, with_runtime_patches
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.state_sync.spec_edits import is_in_spec, refuse_outdated_spec, warn_about_outdated_spec, with_applied_edits
+from sloth.runtime.state_sync.refuse_outdated_spec import (
+    is_in_spec,
+    refuse_outdated_spec,
+    warn_about_outdated_spec,
+    with_applied_edits,
+)
 from sloth.versions.removed_apis import list_removed_apis
 
 BLOCKED = 15  # exit code of `plan` when something stands in the way
@@ -314,6 +319,6 @@ def _advise_spec_version_edit(loaded: Loaded, wanted: str) -> list[str]:
 
 
 def _print_plan(data: dict[str, Any], options: Options) -> None:
-    from sloth.operations.upgrade.table import print_upgrade_plan
+    from sloth.operations.upgrade.print_upgrade_plan import print_upgrade_plan
 
     print_upgrade_plan(data, options)

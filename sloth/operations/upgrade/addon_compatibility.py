@@ -15,8 +15,8 @@ from dataclasses import dataclass
 
 from sloth.addon_manager.definition import is_in_catalogue, load_addon
 from sloth.model.finding import Finding
-from sloth.model.versions import format_minor_version, minor, parse_version_numbers
-from sloth.phases.nodes.rolling.finding import build_blocker, build_unknown_finding, build_warning
+from sloth.model.kubernetes_version_rules import format_minor_version, minor, parse_version_numbers
+from sloth.phases.nodes.rolling.build_preflight_findings import build_blocker, build_unknown_finding, build_warning
 
 Minor = tuple[int, int]
 _TAG = re.compile(r"v?(\d+)\.(\d+)(?=[.+-]|\Z)")

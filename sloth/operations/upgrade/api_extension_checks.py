@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from sloth.model.finding import Finding
-from sloth.phases.nodes.rolling.finding import build_blocker, build_warning
+from sloth.phases.nodes.rolling.build_preflight_findings import build_blocker, build_warning
 
 _AVAILABLE = '.status.conditions[?(@.type=="Available")]'
 _SERVICE = f'{{.metadata.name}}{{"\\t"}}{{.spec.service.name}}{{"\\t"}}{{{_AVAILABLE}.status}}{{"\\t"}}{{{_AVAILABLE}.reason}}'

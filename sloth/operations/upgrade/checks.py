@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
 from sloth.model.finding import Finding
-from sloth.model.versions import format_minor_version, list_skew_problems, minor, parse_version
+from sloth.model.kubernetes_version_rules import format_minor_version, list_skew_problems, minor, parse_version
 from sloth.operations.upgrade import addon_compatibility, api_extension_checks
 from sloth.operations.upgrade.inspect import Inspection
-from sloth.phases.nodes.rolling.checks import check_budgets, check_nodes
-from sloth.phases.nodes.rolling.finding import build_blocker, build_unknown_finding, build_warning
+from sloth.phases.nodes.rolling.build_preflight_findings import build_blocker, build_unknown_finding, build_warning
+from sloth.phases.nodes.rolling.preflight_checks import check_budgets, check_nodes
 from sloth.versions.removed_apis import RemovedApi, list_dropped_apis
 
 _MAX_SNAPSHOT_AGE = 24 * 3600.0  # seconds after which a snapshot is worth a word

@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.flags import AllowDrains, DryRun, Yes
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.shared_cli_flags import AllowDrains, DryRun, Yes
 
 To = Annotated[
     str,

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import ChoosesEtcd, HasEtcd
-from sloth.etcd.versions import (
+from sloth.etcd.upgrade_path_rules import (
     IMAGE_FACT,
     find_newest_version,
     find_upgrade_path,
@@ -17,10 +17,10 @@ from sloth.etcd.versions import (
     is_older,
     next_minor,
 )
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.finding import Finding
-from sloth.model.versions import list_upgrade_targets, minor, parse_version, sort_newest_first
-from sloth.phases.nodes.rolling.finding import build_blocker, build_unknown_finding
+from sloth.model.kubernetes_version_rules import list_upgrade_targets, minor, parse_version, sort_newest_first
+from sloth.phases.nodes.rolling.build_preflight_findings import build_blocker, build_unknown_finding
 
 MEMBER_FACT = "upgrade.etcd."  # and a member's name: its version, as a fact of the node that was asked
 CLEARED = "etcd"  # in `record.upgrade`: the target for which the versions of all members were found right

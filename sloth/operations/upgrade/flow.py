@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-from sloth.certificates.kubelets import RenewKubelets
-from sloth.cluster.node_versions import SelectNodeVersions
-from sloth.model.phase import Phase
-from sloth.operations.upgrade.phase_begin import BeginUpgrade
+from sloth.certificates.sign_kubelet_certificates import RenewKubelets
+from sloth.cluster.select_versions_during_upgrade import SelectNodeVersions
+from sloth.model.phase_and_request_types import Phase
+from sloth.operations.upgrade.phase_check_snapshot_and_begin import BeginUpgrade
 from sloth.operations.upgrade.phase_etcd import UpgradeEtcd
 from sloth.operations.upgrade.phase_finish import FinishUpgrade
 from sloth.operations.upgrade.phase_inspect import InspectCluster
 from sloth.operations.upgrade.phase_nodes import PreloadImages, UpgradeControlPlane, UpgradeWorkers
-from sloth.operations.upgrade.phase_runtime import PatchRuntime
+from sloth.operations.upgrade.phase_patch_container_runtime import PatchRuntime
 from sloth.phases.backup.schedule import BackupSchedule
-from sloth.phases.connect import Connect
-from sloth.phases.dependencies import Tools
 from sloth.phases.find_machines import Survey
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.hosts.unpin_images import UnpinImages
-from sloth.phases.inspect import Inspect
+from sloth.phases.injected_tools import Tools
 from sloth.phases.kubernetes.await_ready import ClusterServices
-from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
-from sloth.phases.nodes.rolling.batches import RolloutSettings
+from sloth.phases.kubernetes.save_admin_kubeconfig import ReadKubeconfig
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.nodes.rolling.split_into_batches import RolloutSettings
 from sloth.phases.nodes.rolling.spread_dns import SpreadDns
 
 

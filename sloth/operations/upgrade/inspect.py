@@ -12,7 +12,7 @@ from functools import lru_cache
 from sloth.operations.upgrade import addon_compatibility, api_extension_checks
 from sloth.operations.upgrade.addon_compatibility import Running
 from sloth.operations.upgrade.api_extension_checks import Extensions
-from sloth.phases.nodes.rolling.overview import Overview, build_overview_script, parse_overview, split_sections
+from sloth.phases.nodes.rolling.read_cluster_status import Overview, build_overview_script, parse_overview, split_sections
 from sloth.phases.nodes.upgrade_node import CORDON_REASON
 from sloth.versions.removed_apis import DROPPED, RemovedApi, parse_requested_apis
 

@@ -14,7 +14,7 @@ from sloth.kube.workloads.object_relations import selects
 from sloth.operations.upgrade import addon_compatibility
 from sloth.operations.upgrade.api_extension_checks import Extensions, Webhook, applies_to_pods
 from sloth.operations.upgrade.inspect import Inspection
-from sloth.phases.nodes.rolling.overview import WORKLOADS, Budget
+from sloth.phases.nodes.rolling.read_cluster_status import WORKLOADS, Budget
 from sloth.versions.removed_apis import RemovedApi, parse_requested_apis
 
 if TYPE_CHECKING:

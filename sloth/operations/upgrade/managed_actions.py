@@ -9,24 +9,24 @@ from sloth.config.load import load_recorded_spec
 from sloth.errors import UsageError
 from sloth.managed.api_connection import ReachApi
 from sloth.managed.cluster_phases import FindCluster, current_layout
-from sloth.managed.layout import find_newest_minor, minor_to_full_version, parse_minor_version
-from sloth.managed.outages import list_upgrade_steps
-from sloth.managed.pools import ListMembers
-from sloth.managed.version_support import find_support
-from sloth.model.cluster import Cluster
-from sloth.model.options import Outcome
-from sloth.model.outage import Outages
+from sloth.managed.predict_outages import list_upgrade_steps
+from sloth.managed.reconcile_pools import ListMembers
+from sloth.managed.saved_pool_layout import find_newest_minor, minor_to_full_version, parse_minor_version
+from sloth.managed.support_period_and_fee import find_support
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.common_command_options import Outcome
+from sloth.model.kubernetes_version_rules import list_upgrade_targets
+from sloth.model.predicted_outage_types import Outages
 from sloth.model.severity import Severity
-from sloth.model.versions import list_upgrade_targets
-from sloth.operations.upgrade.managed import Look, UpgradeManagedCluster, list_outdated_pools, plan_upgrade_steps
-from sloth.operations.upgrade.phase_begin import refuse_blocked_upgrade
+from sloth.operations.upgrade.managed_cluster_steps import Look, UpgradeManagedCluster, list_outdated_pools, plan_upgrade_steps
+from sloth.operations.upgrade.phase_check_snapshot_and_begin import refuse_blocked_upgrade
 from sloth.operations.upgrade.target_version import choose_target_version, propose_target_version
-from sloth.phases.nodes.outages import PredictOutages
-from sloth.phases.nodes.rolling.finding import finding_to_json
+from sloth.phases.nodes.predict_workload_outages import PredictOutages
+from sloth.phases.nodes.rolling.build_preflight_findings import finding_to_json
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.context import RunContext
-from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.outages import announce_outages
+from sloth.runtime.find_version_lock_file import spec_folder
+from sloth.runtime.predict_workload_outages import announce_outages
+from sloth.runtime.run_context import RunContext
 from sloth.versions.removed_apis import list_removed_apis
 
 

@@ -9,18 +9,18 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import ChoosesEtcd, HasEtcd
 from sloth.errors import KubernetesError
-from sloth.etcd.steps import wait_healthy
-from sloth.etcd.versions import find_upgrade_problem
-from sloth.model.cluster import Cluster
+from sloth.etcd.member_and_snapshot_steps import wait_healthy
+from sloth.etcd.upgrade_path_rules import find_upgrade_problem
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
-from sloth.model.step import Step, script_from_steps
+from sloth.model.node_step_types import Step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, UpdateRecord
 from sloth.operations.upgrade.etcd_plan import CLEARED, list_outdated_members, plan_etcd
-from sloth.operations.upgrade.halt import RESUME, halt_on_failure
+from sloth.operations.upgrade.halt_on_failure import RESUME, halt_on_failure
 from sloth.operations.upgrade.phase_inspect import read_etcd_versions
-from sloth.phases.etcd_version import fetch_etcd, record_component_versions
-from sloth.phases.hosts.inventory import build_prepare_inventory_steps
-from sloth.phases.kubernetes.quorum import find_other_server, guard_restart
+from sloth.phases.fetch_running_etcd_version import fetch_etcd, record_component_versions
+from sloth.phases.hosts.record_changes_for_undo import build_prepare_inventory_steps
+from sloth.phases.kubernetes.etcd_quorum_guard import find_other_server, guard_restart
 
 
 @dataclass(frozen=True)

@@ -6,18 +6,18 @@ from dataclasses import dataclass, replace
 
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.missed_changes import UPGRADE, add_missed_change, clear_missed_changes
-from sloth.model.phase import Each, PhaseRun, UpdateRecord
-from sloth.model.record import Record
-from sloth.model.step import Script
+from sloth.model.node_step_types import Script
+from sloth.model.phase_and_request_types import Each, PhaseRun, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.upgrade.checks import list_unfinished_work
-from sloth.operations.upgrade.halt import RESUME, halt_on_failure
+from sloth.operations.upgrade.halt_on_failure import RESUME, halt_on_failure
 from sloth.operations.upgrade.phase_inspect import parse_node_response, query_cluster_state, require_working_server
 from sloth.operations.upgrade.phase_nodes import wait_for_workloads
-from sloth.phases.nodes.rolling.checks import map_server_addresses
-from sloth.phases.nodes.rolling.halt import wrap_request
+from sloth.phases.nodes.rolling.halt_on_failure import wrap_request
 from sloth.phases.nodes.rolling.health_gate import with_timeout
+from sloth.phases.nodes.rolling.preflight_checks import map_server_addresses
 
 
 @dataclass(frozen=True)

@@ -9,21 +9,21 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd, HasKubectl, Upgrades
 from sloth.errors import KubernetesError, UsageError
-from sloth.etcd.access import SNAPSHOTS
-from sloth.etcd.steps import query_members
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.etcd.connection_settings import SNAPSHOTS
+from sloth.etcd.member_and_snapshot_steps import query_members
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.lost_node_hints import REPLACING_DELETES
 from sloth.model.node import Lease, Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun
-from sloth.model.step import Ask, Script, Wait, run_steps
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Script, Wait, run_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun
 from sloth.node_setup.node_artifacts import with_images_on_all_nodes
 from sloth.operations.upgrade.etcd_plan import MEMBER_FACT, has_versioned_etcd
 from sloth.operations.upgrade.inspect import Inspection, build_inspection_query, parse_inspection
 from sloth.phases.completion_marker import digest_steps
-from sloth.phases.find_server import find_working_server
+from sloth.phases.find_control_plane_node import find_working_server
 from sloth.phases.nodes.temporary_drain import find_idle_budgets, find_missing_replicas
-from sloth.phases.prepare import STAMP, with_inventory_steps
+from sloth.phases.prepare_hosts_for_kubernetes import STAMP, with_inventory_steps
 
 INSPECTION_FACT = "upgrade.look"  # fact of the control-plane node that was asked
 IDLE_BUDGETS = "upgrade.idle-budgets"  # another one

@@ -13,21 +13,21 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Preloads
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
-from sloth.model.event import Activity
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
-from sloth.model.step import Wait, script_from_steps
+from sloth.model.node_step_types import Wait, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.progress_event_types import Activity
 from sloth.model.text_formatting import format_short_list
-from sloth.operations.upgrade.halt import RESUME, halt_on_failure
+from sloth.operations.upgrade.halt_on_failure import RESUME, halt_on_failure
 from sloth.operations.upgrade.phase_etcd import guard_bundled_etcd
 from sloth.operations.upgrade.phase_inspect import is_node_upgraded, read_inspection, require_kubectl, require_working_server
-from sloth.phases.kubernetes.quorum import find_other_server, guard_restart
+from sloth.phases.kubernetes.etcd_quorum_guard import find_other_server, guard_restart
 from sloth.phases.nodes.rolling.batch import RollingBatch
-from sloth.phases.nodes.rolling.batches import RolloutSettings, split_into_batches
-from sloth.phases.nodes.rolling.checks import map_pool_limits
-from sloth.phases.nodes.rolling.halt import wrap_request
+from sloth.phases.nodes.rolling.halt_on_failure import wrap_request
 from sloth.phases.nodes.rolling.health_gate import wait_for_healthy_workloads
+from sloth.phases.nodes.rolling.preflight_checks import map_pool_limits
+from sloth.phases.nodes.rolling.split_into_batches import RolloutSettings, split_into_batches
 from sloth.phases.nodes.rolling.spread_dns import SpreadDns
 from sloth.phases.nodes.upgrade_node import CORDON_REASON, LAST_BATCH_KEY, upgrade_node
 

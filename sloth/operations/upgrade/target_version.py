@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from sloth.errors import UsageError
-from sloth.model.versions import (
+from sloth.model.kubernetes_version_rules import (
     check_upgrade_step,
     format_minor_version,
     list_upgrade_targets,

@@ -8,15 +8,15 @@ from dataclasses import replace
 
 from sloth.errors import Interrupted
 from sloth.managed.unsupported_commands import NO_VOLUMES
-from sloth.model.command_needs import READING, RECOVERING, Command
-from sloth.model.options import Options, Outcome
-from sloth.model.volume_status import VolumeView, suggest_recovery_command
-from sloth.operations.volumes.phases import ResetVolumes
+from sloth.model.command_preconditions import READING, RECOVERING, Command
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.volume_data_location import VolumeView, suggest_recovery_command
+from sloth.operations.volumes.phase_reset_volumes import ResetVolumes
 from sloth.phases import discovery
 from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
-from sloth.runtime.context import run_context
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.run_context import run_context
 from sloth.runtime.volume_inventory import inspect_volumes, search_volume_backups
 
 _MARKED = ("lost", "waiting")

@@ -8,10 +8,10 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.destructive_commands import run_destructive
-from sloth.runtime.flags import AllowDataLoss, DryRun, Yes, data_loss_flag
+from sloth.model.common_command_options import Options, Outcome
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.destructive_command_dry_run import run_destructive
+from sloth.runtime.shared_cli_flags import AllowDataLoss, DryRun, Yes, data_loss_flag
 
 Names = Annotated[
     list[str], typer.Argument(metavar="CLAIM...", help="NAMESPACE/NAME of a PVC, or the name of a volume without one.")
@@ -106,6 +106,6 @@ def register(group: typer.Typer) -> None:
     @subcommand(group, "adopt")
     def adopt(options: Options, folder: Folder, claim: Claim) -> Outcome:
         """Create a claim for a folder that no volume refers to, such as data that a restore has moved aside."""
-        from sloth.operations.volumes.adopt import adopt_folder
+        from sloth.operations.volumes.create_pvc_for_stray_directory import adopt_folder
 
         return adopt_folder(options, folder, claim)

@@ -5,27 +5,27 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.backup.unpack import normalize_member
+from sloth.backup.unpack_volume_on_node import normalize_member
 from sloth.backup.wal.recovery_target import parse_recovery_target
 from sloth.cluster.volume_restore.backup_choice import Copies, read_one_backup, search_volume_backups
-from sloth.cluster.volume_restore.clients import list_lost_databases, restart_database_clients
-from sloth.cluster.volume_restore.databases import finish_database_restores
-from sloth.cluster.volume_restore.new_claim import require_claim_name
-from sloth.cluster.volume_restore.request import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.create_local_pv_and_pvc import require_claim_name
+from sloth.cluster.volume_restore.finish_database_restores import finish_database_restores
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.restart_database_clients import list_lost_databases, restart_database_clients
 from sloth.cluster.volume_restore.restore import restore_claims
 from sloth.errors import UsageError, raise_all
 from sloth.managed.unsupported_commands import NO_VOLUMES
-from sloth.model.command_needs import RECOVERING, Command
-from sloth.model.options import Options, Outcome
-from sloth.operations.volumes.database_copy import PrepareDatabaseCopy
+from sloth.model.command_preconditions import RECOVERING, Command
+from sloth.model.common_command_options import Options, Outcome
+from sloth.operations.volumes.prepare_restored_postgres_pvc import PrepareDatabaseCopy
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.destructive_commands import end_dry_run
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.open_backup_location import open_location
+from sloth.runtime.refuse_wrong_spec import enforce_protection
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.runtime.skipped_nodes import with_errors
-from sloth.runtime.spec import load_selected_spec
-from sloth.runtime.spec_conflicts import enforce_protection
 
 _RESTORE = Command("volumes-restore", RECOVERING, on_managed=NO_VOLUMES)
 

@@ -9,30 +9,30 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.addon_manager.data_loss_consent import Consent
 from sloth.addon_manager.definition import CNI, STAGES, catalogue, parse_image_version
-from sloth.addon_manager.installation import Installation
-from sloth.addon_manager.selection import SelectedAddon, chosen, group_into_install_waves
-from sloth.addon_manager.source import Fetcher
+from sloth.addon_manager.desired_installation_types import Installation
+from sloth.addon_manager.manifest_source_protocols import Fetcher
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, chosen, group_into_install_waves
 from sloth.applications.application import list_applications
-from sloth.backup.lost_volumes import list_lost_volumes
+from sloth.backup.track_pending_volume_restores import list_lost_volumes
 from sloth.errors import ManyErrors, NotWorking, SlothError
 from sloth.model.addon_plan import AddonPlan, describe_skipped_after_rollback
 from sloth.model.bundled_components import has_bundled_ingress
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.missed_changes import IF_ANY_SUFFIX
 from sloth.model.node import Node
-from sloth.model.phase import Api, Phase, PhaseRequest, PhaseRun, Prefetch, Say, UpdateRecord
-from sloth.model.record import DeployedImage, Record
+from sloth.model.phase_and_request_types import Api, Phase, PhaseRequest, PhaseRun, Prefetch, Say, UpdateRecord
+from sloth.model.saved_cluster_state import DeployedImage, Record
 from sloth.model.spec import AddonSpec
 from sloth.phases.addons.keyless import skip_addons_lacking_identity
 from sloth.phases.addons.packages import AddonPackages
-from sloth.phases.find_server import build_api_request, find_working_server
+from sloth.phases.find_control_plane_node import build_api_request, find_working_server
 
 if TYPE_CHECKING:
-    from sloth.addon_manager.comparison import Comparison
+    from sloth.addon_manager.describe_addon_changes import Comparison
     from sloth.addon_manager.installer import Installer
     from sloth.kube import Client
-    from sloth.kube.applying.redact_secrets import Seal
-    from sloth.phases.caller_network_policies import PolicyEdit
+    from sloth.kube.applying.extract_and_encrypt_secrets import Seal
+    from sloth.phases.allow_calls_between_addons import PolicyEdit
 
 
 @dataclass(frozen=True)
@@ -138,7 +138,7 @@ class Addons:
         )
         if not (changing and has_policies and self.seal and cluster.confirm):
             return []
-        from sloth.phases.caller_network_policies import allow_callers, find_policy_edits  # slow to import
+        from sloth.phases.allow_calls_between_addons import allow_callers, find_policy_edits  # slow to import
 
         edits = yield from find_policy_edits(changing, cluster, self.fetcher)
         yield from allow_callers(edits, cluster, self.seal)
@@ -146,7 +146,7 @@ class Addons:
 
     def _block_callers(self, edits: Sequence[PolicyEdit], cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
         if edits and self.only and self.seal:  # otherwise the called entries have been applied too
-            from sloth.phases.caller_network_policies import block_callers
+            from sloth.phases.allow_calls_between_addons import block_callers
 
             yield from block_callers(edits, cluster, self.seal)
 
@@ -206,7 +206,7 @@ class DomainOwners:
         may_route = cluster.record.addons or cluster.addon_plans or has_bundled_ingress(cluster.spec) or cluster.direct
         if self.is_part_of_up and not (cluster.confirm and may_route):  # a repair or a change of nodes skips the applications
             return cluster
-        from sloth.applications.domain_ownership import apply_ownership_policy, list_policy_changes  # slow to import
+        from sloth.applications.enforce_domain_ownership import apply_ownership_policy, list_policy_changes  # slow to import
 
         server = find_working_server(cluster)
         is_new = not had_api_before_run(server, cluster)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from typing import Any
 
-from sloth.addon_manager.clouds import ROLE_POOL, get_addon_provider
-from sloth.addon_manager.selection import SelectedAddon
-from sloth.clouds.node_identity import IDENTITY, pool_identity
+from sloth.addon_manager.cloud_addon_facts import ROLE_POOL, get_addon_provider
+from sloth.addon_manager.select_and_order_addons import SelectedAddon
+from sloth.clouds.track_machine_cloud_identity import IDENTITY, pool_identity
 from sloth.errors import ConfigError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.lost_node_hints import REPLACING_DELETES
-from sloth.model.phase import PhaseRequest, Say
+from sloth.model.phase_and_request_types import PhaseRequest, Say
 
 
 def skip_addons_lacking_identity(

@@ -6,12 +6,12 @@ from collections.abc import Callable, Collection, Generator, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from sloth.addon_manager.selection import chosen
-from sloth.addon_manager.source import Fetcher
+from sloth.addon_manager.manifest_source_protocols import Fetcher
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.errors import Interrupted, ManyErrors, SlothError
 from sloth.model.addon_plan import AddonComparisons, AddonLosses
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Phase, PhaseRequest, PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import Phase, PhaseRequest, PhaseRun
 from sloth.phases.addons.apply import (
     build_comparison_request,
     get_digest_key,
@@ -20,11 +20,11 @@ from sloth.phases.addons.apply import (
     list_held_deploys,
 )
 from sloth.phases.addons.keyless import has_cloud_identity
-from sloth.phases.find_server import find_working_server
+from sloth.phases.find_control_plane_node import find_working_server
 from sloth.phases.mesh.configure import with_resolved_mtu
 
 if TYPE_CHECKING:
-    from sloth.addon_manager.comparison import Comparison
+    from sloth.addon_manager.describe_addon_changes import Comparison
     from sloth.kube import Client
 
 

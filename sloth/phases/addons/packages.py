@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from sloth.addon_manager.selection import chosen
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Put, script_from_steps
-from sloth.node_setup.host import host_packages
-from sloth.node_setup.host_inventory import begin_inventory_steps, hash_written_files
+from sloth.addon_manager.select_and_order_addons import chosen
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Do, Put, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.node_setup.prepare_operating_system import host_packages
+from sloth.node_setup.track_and_undo_host_changes import begin_inventory_steps, hash_written_files
 from sloth.phases.completion_marker import digest_steps, with_stamp
 
 _STAMP = "addons"

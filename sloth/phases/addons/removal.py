@@ -11,10 +11,10 @@ from sloth.addon_manager.data_loss_consent import Consent
 from sloth.addon_manager.definition import is_in_catalogue
 from sloth.addon_manager.removal import RemovalPreview, describe_removal, remove, remove_release
 from sloth.model.addon_plan import WHOLE_ADDON, AddonLoss, AddonPlan, ObjectChange
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRequest, PhaseRun, UpdateRecord
-from sloth.phases.addons.crossplane_guard import CrossplaneGuard
-from sloth.phases.find_server import build_api_request
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import PhaseRequest, PhaseRun, UpdateRecord
+from sloth.phases.addons.crossplane_removal_guard import CrossplaneGuard
+from sloth.phases.find_control_plane_node import build_api_request
 
 
 def preview_removal(

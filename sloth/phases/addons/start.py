@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.addon_manager.selection import chosen, list_default_addons
+from sloth.addon_manager.select_and_order_addons import chosen, list_default_addons
 from sloth.contracts.lifecycle import HasKubectl, ScalesDns
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, script_from_steps
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Ask, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.phases.addons.apply import Addons
-from sloth.phases.dependencies import Tools
-from sloth.phases.find_server import find_working_server
+from sloth.phases.find_control_plane_node import find_working_server
+from sloth.phases.injected_tools import Tools
 
 
 @dataclass(frozen=True)

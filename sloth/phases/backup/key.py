@@ -6,19 +6,19 @@ from collections.abc import Collection, Generator
 from dataclasses import replace
 from typing import Any
 
-from sloth.backup import node_files
-from sloth.backup.certificate import is_successor_of, list_replaced_fingerprints
+from sloth.backup import install_node_programs
+from sloth.backup.read_key_certificate import is_successor_of, list_replaced_fingerprints
 from sloth.backup.scripts import CERTIFICATE, REPLACED_IN_ETCD, Origin
 from sloth.backup.state_entries import get_current_keys, get_initial_lineage
-from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
+from sloth.contracts.distribution_backup_protocol import require_backups
 from sloth.errors import KubernetesError, raise_all
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.missed_changes import BACKUP_KEY, clear_missed_changes
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
-from sloth.model.step import Ask, Do, Retry, Script, Step, run_step, script_from_steps
-from sloth.phases.find_server import find_working_server
+from sloth.model.node_step_types import Ask, Do, Retry, Script, Step, run_step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, UpdateRecord
+from sloth.phases.find_control_plane_node import find_working_server
 from sloth.phases.unreachable import run_on_reachable_nodes
 
 KEY_REPLACED = "backup/key-replaced"
@@ -99,12 +99,12 @@ def update_key(node: Node, cluster: Cluster, distribution: Distribution) -> Scri
     is_outdated = bool(list_replaced_fingerprints(keys.certificate)) and held.out.strip() not in ("", keys.certificate.strip())
     if not is_outdated and not _has_missed_key_rotation(node.name, cluster):
         return False
-    serves = yield from run_step(node_files.check_volume_server_step())
+    serves = yield from run_step(install_node_programs.check_volume_server_step())
     if node.is_control_plane:
-        yield from node_files.update_upload_script()
+        yield from install_node_programs.update_upload_script()
     yield [
-        *node_files.revoke_backup_key_steps(),
-        *(node_files.public_key_steps(keys) if serves.ok else []),
+        *install_node_programs.revoke_backup_key_steps(),
+        *(install_node_programs.public_key_steps(keys) if serves.ok else []),
         *(build_backup_program_steps(node, cluster, distribution) if node.is_control_plane else []),
     ]
     return serves.ok or node.is_control_plane
@@ -118,7 +118,7 @@ def update_backup_programs(node: Node, cluster: Cluster, distribution: Distribut
         if error.code != KEY_REPLACED:
             raise
         return
-    yield from node_files.update_upload_script()
+    yield from install_node_programs.update_upload_script()
     yield build_backup_program_steps(node, cluster, distribution)
 
 
@@ -140,7 +140,7 @@ def build_backup_program_steps(node: Node, cluster: Cluster, distribution: Distr
         paths=tuple(saves.backup_paths()),
         lineage=get_initial_lineage(cluster.record),
     )
-    return node_files.install_backup_program_steps(origin, keys)
+    return install_node_programs.install_backup_program_steps(origin, keys)
 
 
 def _has_missed_key_rotation(name: str, cluster: Cluster) -> bool:

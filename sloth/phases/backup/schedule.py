@@ -6,8 +6,9 @@ from collections.abc import Callable, Generator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from sloth.backup import node_files
-from sloth.backup.keys import generate_backup_keys
+from sloth.backup import install_node_programs
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
+from sloth.backup.remove_systemd_timer import SEND, UNIT, remove_timer
 from sloth.backup.scripts import UploadSettings
 from sloth.backup.state_entries import (
     Keys,
@@ -19,23 +20,22 @@ from sloth.backup.state_entries import (
     with_installed_schedule,
     with_keys,
 )
-from sloth.backup.timer import SEND, UNIT, remove_timer
 from sloth.backup.volume_selection import get_scheduled_selection
-from sloth.contracts.backup_capabilities import require_backups
 from sloth.contracts.distribution import Distribution
+from sloth.contracts.distribution_backup_protocol import require_backups
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.model.cluster import Cluster
-from sloth.model.cron import convert_cron_to_calendar
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.cron_to_systemd_calendar import convert_cron_to_calendar
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.node_step_types import Ask, Do, Step, run_step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import BackupSpec
-from sloth.model.step import Ask, Do, Step, run_step, script_from_steps
-from sloth.node_setup.host_inventory import list_written_paths
+from sloth.node_setup.track_and_undo_host_changes import list_written_paths
 from sloth.phases.backup.key import KEY_REPLACED, build_backup_program_steps, update_keys
 from sloth.phases.completion_marker import FOLDER, digest_steps, with_stamp
-from sloth.phases.find_server import get_kubectl_command
+from sloth.phases.find_control_plane_node import get_kubectl_command
 from sloth.phases.unreachable import run_on_reachable_nodes
 
 MakeKeys = Callable[[str], Keys]  # cluster name -> new keys
@@ -81,7 +81,7 @@ class BackupSchedule:
         if sending and any(node.name in scripts for node in cluster.control_plane):
             for risk in sending.list_risks():
                 yield Say(text=risk, warning=True)
-            from sloth.phases.backup_claims import warn_about_scheduled_claims  # an idle `up` does not load it
+            from sloth.phases.list_pvcs_for_backup import warn_about_scheduled_claims  # an idle `up` does not load it
 
             yield from warn_about_scheduled_claims(cluster, self.distribution)
         try:
@@ -130,25 +130,25 @@ class BackupSchedule:
     def _install_steps(self, node: Node, cluster: Cluster, keys: Keys, sending: UploadSettings | None) -> list[Step]:
         backup = cluster.spec.backup
         volumes = get_scheduled_selection(backup) if isinstance(self.distribution, HasKubectl) else None
-        steps: list[Step] = [node_files.remove_volume_backup_step()]
+        steps: list[Step] = [install_node_programs.remove_volume_backup_step()]
         if volumes:
-            steps = node_files.volume_server_steps(node, keys, cluster.spec.mesh.cidr)
+            steps = install_node_programs.volume_server_steps(node, keys, cluster.spec.mesh.cidr)
         if not node.is_control_plane or sending is None:
             return steps
         steps += [step for step in build_backup_program_steps(node, cluster, self.distribution) if step not in steps]
         if volumes:
             kubectl = get_kubectl_command(self.distribution)
             # Needed even without hooks, because a database can be added at any time.
-            holding = node_files.workload_hold_steps(node, kubectl)
+            holding = install_node_programs.workload_hold_steps(node, kubectl)
             steps += [step for step in holding if step not in steps]
-            steps += [step for step in node_files.volume_collector_steps(node, kubectl, volumes) if step not in steps]
-        steps += [step for step in node_files.pruning_steps(cluster.spec.name, backup) if step not in steps]
+            steps += [step for step in install_node_programs.volume_collector_steps(node, kubectl, volumes) if step not in steps]
+        steps += [step for step in install_node_programs.pruning_steps(cluster.spec.name, backup) if step not in steps]
         if not backup.to:
-            steps += [node_files.remove_wal_shipper_step(), *node_files.disk_watcher_steps(node, sending)]
-        steps += node_files.timer_steps(convert_cron_to_calendar(backup.schedule), sending)
+            steps += [install_node_programs.remove_wal_shipper_step(), *install_node_programs.disk_watcher_steps(node, sending)]
+        steps += install_node_programs.timer_steps(convert_cron_to_calendar(backup.schedule), sending)
         if volumes and backup.to:
             etcd = require_backups(self.distribution).etcd_access().flags(node.mesh_address, seconds=5)
-            steps += node_files.wal_shipper_steps(node, cluster.spec.name, kubectl, etcd)
+            steps += install_node_programs.wal_shipper_steps(node, cluster.spec.name, kubectl, etcd)
         return steps
 
     def _plan_removal(self, node: Node, cluster: Cluster) -> list[Step]:
@@ -161,7 +161,7 @@ class BackupSchedule:
             return []
         stamp = f"{FOLDER}/{STAMP}"
         forget = Do(title=f"remove the stamp {STAMP}", unless=f"[ ! -e {stamp} ]", run=f"rm -f {stamp}")
-        return [remove_timer(), node_files.remove_volume_backup_step(), forget]
+        return [remove_timer(), install_node_programs.remove_volume_backup_step(), forget]
 
 
 @dataclass(frozen=True)

@@ -5,18 +5,18 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass, replace
 
-from sloth.certificates.clocks import check_clock
-from sloth.certificates.distribution_capabilities import Certificates, RenewsWorkers
-from sloth.certificates.kubelets import sign_kubelet_certificates
-from sloth.certificates.renew import RenewCertificates
+from sloth.certificates.check_node_clocks import check_clock
+from sloth.certificates.distribution_protocols import Certificates, RenewsWorkers
+from sloth.certificates.renew_control_plane_phase import RenewCertificates
+from sloth.certificates.sign_kubelet_certificates import sign_kubelet_certificates
 from sloth.contracts.distribution import Distribution
-from sloth.health.certificates import parse_node_certificates
-from sloth.model.cluster import Cluster
+from sloth.health.certificate_expiry import parse_node_certificates
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.missed_changes import CERTIFICATES, add_missed_change, clear_missed_changes
 from sloth.model.node import Node
-from sloth.model.phase import PhaseRun, Say, UpdateRecord
-from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
-from sloth.phases.kubernetes.quorum import find_other_server, guard_restart
+from sloth.model.phase_and_request_types import PhaseRun, Say, UpdateRecord
+from sloth.phases.kubernetes.etcd_quorum_guard import find_other_server, guard_restart
+from sloth.phases.kubernetes.save_admin_kubeconfig import ReadKubeconfig
 from sloth.phases.unreachable import postpone_until_servers_return
 
 

@@ -7,7 +7,7 @@ from itertools import combinations
 from shlex import quote
 
 from sloth.errors import ConnectError, SlothError, StepError
-from sloth.mesh.layout import layout_of
+from sloth.mesh.interface_name_and_paths import layout_of
 from sloth.mesh.pair_diagnosis import advise_endpoint
 from sloth.mesh.routes import (
     choose_relays,
@@ -18,9 +18,9 @@ from sloth.mesh.routes import (
     list_direct_endpoints,
     relays_between,
 )
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.text_formatting import format_short_list
 from sloth.node_setup.file_templates import HOSTING
 from sloth.phases.hosts.preflight import Verdict

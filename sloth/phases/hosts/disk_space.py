@@ -7,13 +7,13 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from sloth.contracts.artifact_delivery import FOLDER
+from sloth.contracts.artifact_install_steps import FOLDER
 from sloth.errors import StepError, raise_all
-from sloth.model.artifact import Artifact
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.host_requirements import SPARE_DISK, UNPACKED_RATIO, get_host_needs
 from sloth.model.node import Node
-from sloth.node_setup.image_pins import parse_pinned_images, strip_tag
+from sloth.model.node_binary_and_image_types import Artifact
+from sloth.node_setup.list_gc_pinned_images import parse_pinned_images, strip_tag
 from sloth.node_setup.node_artifacts import list_node_artifacts
 
 _IMPORT_FOLDER = "/agent/images/"  # K3s and RKE2 keep their image archives in this directory

@@ -15,11 +15,11 @@ from functools import cache
 from importlib.resources import files
 
 from sloth.errors import SlothError, StepError
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.host_requirements import MIN_FREE_DISK, HostNeeds, get_host_needs
 from sloth.model.node import Node
-from sloth.node_setup.node_settings import kubelet_settings
+from sloth.model.node_inspection_facts import Facts
+from sloth.node_setup.labels_taints_kubelet_config import kubelet_settings
 
 # Needed by kube-proxy's nftables mode (Kubernetes' pkg/util/kernel/constants.go), and by the packet filter for linked clusters.
 _MIN_KERNEL = (5, 13)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import Any
 
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRequest
-from sloth.model.step import Do, Put, Step, script_from_steps
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Do, Put, Step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest
 from sloth.node_setup.proxy_and_certificates import apt_proxy_and_ca_steps, remove_proxy_and_ca_steps
 from sloth.phases.completion_marker import FOLDER, digest_steps, with_stamp
 

@@ -10,33 +10,42 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from sloth.backup.moved_volumes import list_moved_volumes
-from sloth.backup.timer import remove_timer
-from sloth.backup.volumes import list_kept_volumes
-from sloth.clouds.firewall_access import list_node_managed_clouds
+from sloth.backup.query_node_volumes import list_kept_volumes
+from sloth.backup.remove_systemd_timer import remove_timer
+from sloth.backup.track_volume_moves import list_moved_volumes
+from sloth.clouds.resolve_firewall_sources import list_node_managed_clouds
 from sloth.contracts.distribution import Distribution
 from sloth.errors import ConfigError, ConnectError, SlothError, is_silence, raise_all
-from sloth.mesh.invitations.invited_host import keep_tunnel_during_cleanup
-from sloth.mesh.invitations.login import has_never_connected, list_hosts
-from sloth.mesh.layout import layout_of
-from sloth.mesh.node_steps import build_detached_command, stop_after_removal
+from sloth.mesh.interface_name_and_paths import layout_of
+from sloth.mesh.invitations.invited_host_script import keep_tunnel_during_cleanup
+from sloth.mesh.invitations.invited_host_ssh_access import has_never_connected, list_hosts
 from sloth.mesh.tailscale import node_steps as tailscale
-from sloth.model.address import DUPLICATE_HINT, SshServer, find_duplicate_hosts
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.mesh.wireguard_setup_steps import build_detached_command, stop_after_removal
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import Volume
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord, UseLogins
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Do, Result, Script, run_step, run_steps
+from sloth.model.normalize_host_addresses import DUPLICATE_HINT, SshServer, find_duplicate_hosts
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord, UseLogins
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import HostSpec
-from sloth.model.step import Ask, Do, Result, Script, run_step, run_steps
-from sloth.model.volume import Volume
 from sloth.node_setup.custom.undo_log import UNDO_ALL
-from sloth.node_setup.host_inventory import FOLDER as INVENTORY
-from sloth.node_setup.host_inventory import UNINSTALL, add_volumes_to_inventory, ask_installed_packages, restore_host_step
 from sloth.node_setup.proxy_and_certificates import remove_proxy_and_ca_steps
+from sloth.node_setup.track_and_undo_host_changes import FOLDER as INVENTORY
+from sloth.node_setup.track_and_undo_host_changes import (
+    UNINSTALL,
+    add_volumes_to_inventory,
+    ask_installed_packages,
+    restore_host_step,
+)
+from sloth.phases.build_ssh_logins import Logins, recall_host_keys
 from sloth.phases.host_ownership import build_host_ownership_query, describe_other_owner, is_owned_by_this_cluster
-from sloth.phases.hosts.inventory import build_mesh_inventory_steps, build_mesh_stop_steps, build_prepare_inventory_steps
-from sloth.phases.logins import Logins, recall_host_keys
+from sloth.phases.hosts.record_changes_for_undo import (
+    build_mesh_inventory_steps,
+    build_mesh_stop_steps,
+    build_prepare_inventory_steps,
+)
 
 _CONNECT_TIMEOUT = 15.0  # seconds to wait for a host that may be powered off
 _NEVER_JOINED = f"it is unreachable, and has never joined; if its set-up was begun, run there: sudo {UNINSTALL}"

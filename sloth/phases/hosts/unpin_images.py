@@ -8,16 +8,16 @@ from pathlib import PurePosixPath
 from shlex import quote
 
 from sloth.addon_manager.definition import catalogue, is_in_catalogue, load_addon
-from sloth.addon_manager.selection import chosen
-from sloth.contracts.artifact_delivery import FOLDER, PINNED, RELEASED
+from sloth.addon_manager.select_and_order_addons import chosen
+from sloth.contracts.artifact_install_steps import FOLDER, PINNED, RELEASED
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasContainerd
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Step, script_from_steps
-from sloth.node_setup.image_pins import parse_pinned_images, strip_tag
-from sloth.phases.hosts.loaded_images import LABEL
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do, Step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.node_setup.list_gc_pinned_images import parse_pinned_images, strip_tag
+from sloth.phases.hosts.copy_images_to_new_nodes import LABEL
 
 
 @dataclass(frozen=True)

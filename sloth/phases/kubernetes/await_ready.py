@@ -5,16 +5,16 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass
 
-from sloth.addon_manager.networking import derive_cilium_values
+from sloth.addon_manager.cilium_and_dns_cache_settings import derive_cilium_values
 from sloth.contracts.distribution import Distribution
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Phase, PhaseRun
-from sloth.model.step import Do, Script
-from sloth.node_setup.node_settings import has_workers
+from sloth.model.node_step_types import Do, Script
+from sloth.model.phase_and_request_types import Each, Phase, PhaseRun
+from sloth.node_setup.labels_taints_kubelet_config import has_workers
 from sloth.node_setup.pod_network import publish_pod_cidr_steps
 from sloth.phases.completion_marker import digest_steps, with_stamp
-from sloth.phases.find_server import find_working_server, get_kubectl_command
+from sloth.phases.find_control_plane_node import find_working_server, get_kubectl_command
 
 STAMP = "settle"
 

@@ -10,21 +10,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from sloth.backup.state_entries import get_unfinished_restore
-from sloth.certificates.kubelets import sign_missing_certificates
+from sloth.certificates.sign_kubelet_certificates import sign_missing_certificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Hardens
 from sloth.errors import ConfigError
-from sloth.k3s_family.hardening import list_hardening_warnings
-from sloth.model.cluster import Cluster
-from sloth.model.hardening import CIS, NONE, get_requested_level
+from sloth.k3s_family.cis_hardening import list_hardening_warnings
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.hardening_levels import CIS, NONE, get_requested_level
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
-from sloth.model.step import Script, Wait
-from sloth.node_setup.admin_access import WHY
-from sloth.phases.find_server import find_working_server
-from sloth.phases.kubernetes.encryption import has_etcd_data
-from sloth.phases.pod_security import warn_refused_workloads
-from sloth.phases.prepare import build_prepare_scripts, mark_prepared
+from sloth.model.node_step_types import Script, Wait
+from sloth.model.phase_and_request_types import Each, PhaseRun, Say, UpdateRecord
+from sloth.node_setup.admin_kubectl_commands import WHY
+from sloth.phases.find_control_plane_node import find_working_server
+from sloth.phases.kubernetes.encrypt_secrets_at_rest import has_etcd_data
+from sloth.phases.pod_security_warnings import warn_refused_workloads
+from sloth.phases.prepare_hosts_for_kubernetes import build_prepare_scripts, mark_prepared
 from sloth.phases.unreachable import postpone_until_servers_return
 
 

@@ -7,15 +7,15 @@ from collections.abc import Mapping
 from ipaddress import IPv4Network
 from typing import Any
 
-from sloth.clouds.node_identity import find_cloud
+from sloth.clouds.track_machine_cloud_identity import find_cloud
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import EncryptsSecrets
-from sloth.contracts.managed import Managed
+from sloth.contracts.managed_service_plugin_base import Managed
 from sloth.errors import ConfigError
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import Command
-from sloth.model.packet_filter import KEEP_FILTER, list_limited_clients, may_bypass_nftables
-from sloth.model.record import Record
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import Command
+from sloth.model.detect_nftables_bypass import KEEP_FILTER, list_limited_clients, may_bypass_nftables
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.text_formatting import format_timestamp
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.addon_manager.definition import CNI
-from sloth.addon_manager.selection import chosen
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Script, Wait
+from sloth.addon_manager.select_and_order_addons import chosen
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Script, Wait
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.phases.addons.apply import Addons
-from sloth.phases.dependencies import Tools
-from sloth.phases.find_server import get_kubectl_command, require_working_server
+from sloth.phases.find_control_plane_node import get_kubectl_command, require_working_server
+from sloth.phases.injected_tools import Tools
 
 _MISSING = (
     "spec.network.cni is none and no node is Ready. The API works: install a CNI plugin with `sloth kube apply`, "

@@ -8,15 +8,15 @@ from ipaddress import IPv4Address
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import AsksReady
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Step, script_from_steps
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.model.virtual_ip import INSTALLED, VirtualIpFacts
-from sloth.node_setup.admin_access import build_anonymous_readyz_command
-from sloth.node_setup.host_inventory import add_paths_to_inventory, list_written_paths
+from sloth.node_setup.admin_kubectl_commands import build_anonymous_readyz_command
+from sloth.node_setup.track_and_undo_host_changes import add_paths_to_inventory, list_written_paths
 from sloth.node_setup.virtual_ip import READY_SECONDS, Router, install_keepalived_steps, remove_virtual_ip_step, wait_for_holder
 from sloth.phases.completion_marker import FOLDER, digest_steps, with_stamp
-from sloth.phases.machines.dns import Dns
+from sloth.phases.machines.publish_api_dns_name import Dns
 from sloth.phases.unreachable import NEW_VIRTUAL_IP, postpone_until_servers_return
 from sloth.phases.virtual_ip_check import is_installed, read_virtual_ip_facts, refuse_unusable_virtual_ip
 

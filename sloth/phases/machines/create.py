@@ -6,25 +6,25 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
-from sloth.addon_manager.clouds import get_balancer_exclusion_labels
+from sloth.addon_manager.cloud_addon_facts import get_balancer_exclusion_labels
 from sloth.clouds.capacity_refusals import NoCapacity
-from sloth.clouds.node_roles import with_roles
+from sloth.clouds.track_node_cloud_permissions import with_roles
 from sloth.errors import ManyErrors
 from sloth.etcd.quorum import Tally
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Machine, Node
-from sloth.model.phase import BeginChange, MakeMachines, PhaseRun, SurveyMachines, Together, UpdateRecord
+from sloth.model.phase_and_request_types import BeginChange, MakeMachines, PhaseRun, SurveyMachines, Together, UpdateRecord
 from sloth.model.plan import MachineRequest, Plan
-from sloth.model.recorded_machine import dump_machine
+from sloth.model.serialize_machine import dump_machine
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
+from sloth.phases.assign_node_names_and_addresses import MakeKey
+from sloth.phases.build_ssh_logins import LoginFor
 from sloth.phases.hosts.uninstall import record_host_logins
-from sloth.phases.leases import MakeKey
-from sloth.phases.logins import LoginFor
-from sloth.phases.machines.created_resources import record_created_resources
-from sloth.phases.machines.current_ssh_key import ensure_current_ssh_key, find_nodes_accepting_key
-from sloth.phases.machines.fallback import fall_back_to_next_choice, forget_refusals
+from sloth.phases.machines.no_capacity_fallback import fall_back_to_next_choice, forget_refusals
 from sloth.phases.machines.outdated_machines import report_outdated_machines
-from sloth.phases.machines.sizes import save_new_sizes
+from sloth.phases.machines.outdated_ssh_key_guard import ensure_current_ssh_key, find_nodes_accepting_key
+from sloth.phases.machines.record_pulumi_resources import record_created_resources
+from sloth.phases.machines.track_size_changes import save_new_sizes
 
 
 @dataclass(frozen=True)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from sloth.clouds.node_identity import outdated_identity_fields
-from sloth.contracts.cloud_spec import words
+from sloth.clouds.track_machine_cloud_identity import outdated_identity_fields
+from sloth.contracts.read_and_check_cloud_settings import words
 from sloth.errors import ConfigError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Machine
-from sloth.model.phase import Say
+from sloth.model.phase_and_request_types import Say
 
 # The hints never suggest replacing a machine, because sloth cannot tell a deliberate edit from an outdated spec file.
 _EXPLAIN = "sloth explain plan/machine-fixed"
@@ -63,7 +63,8 @@ def list_differing_pool_fields(placement: Mapping[str, Any], options: Mapping[st
         "size": not sizes or placement.get("size") in sizes,
         "public": placement.get("public") == options.get("public", True),
         "spot": placement.get("spot") == options.get("spot", False),
-        "volumes": _list_mounts(placement) == _list_mounts(options),  # sloth.phases.machines.sizes handles the volume sizes
+        "volumes": _list_mounts(placement)
+        == _list_mounts(options),  # sloth.phases.machines.track_size_changes handles the volume sizes
     }
     return [field for field, is_same in fits.items() if field in placement and not is_same]
 

@@ -6,9 +6,9 @@ from contextlib import suppress
 
 from sloth.errors import ConfigError, HostTakenError, SlothError
 from sloth.model.pending_change import PendingChange
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.phases.plan import list_leaving_nodes
+from sloth.phases.plan_node_changes import list_leaving_nodes
 
 _NO_ROOM = ("cloud/quota", "plan/addresses-exhausted")
 _COMMAND = "sloth up --remove-first"

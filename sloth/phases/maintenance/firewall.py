@@ -9,14 +9,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Address, ip_network
 
-from sloth.clouds import public_address as lookup
-from sloth.clouds.firewall_access import AUTO
-from sloth.clouds.node_identity import find_cloud
+from sloth.clouds import detect_own_public_ip as lookup
+from sloth.clouds.resolve_firewall_sources import AUTO
+from sloth.clouds.track_machine_cloud_identity import find_cloud
 from sloth.errors import ConfigError
 from sloth.mesh.routes import is_public
-from sloth.model.cluster import Cluster
-from sloth.model.maintenance import get_local_node_name
-from sloth.model.phase import PhaseRun, Say, UpdateRecord
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.maintenance_settings import get_local_node_name
+from sloth.model.phase_and_request_types import PhaseRun, Say, UpdateRecord
 
 
 @dataclass(frozen=True)

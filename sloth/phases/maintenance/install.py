@@ -13,20 +13,20 @@ from typing import Any, NamedTuple, Protocol
 from sloth import __version__
 from sloth.errors import ConfigError, CredentialsError, Interrupted, ManyErrors, SlothError, flat
 from sloth.model.architecture import AMD64
-from sloth.model.autoscaling import has_sloth_on_nodes
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
-from sloth.model.maintenance import NEWER_SYSTEM, OLDEST_PYTHON
+from sloth.model.autoscaler_server_placement import has_sloth_on_nodes
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.kubernetes_version_rules import parse_version_numbers
+from sloth.model.maintenance_settings import NEWER_SYSTEM, OLDEST_PYTHON
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Do, Put, Script, Step, Upload, run_step, run_steps, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Script, Step, Upload, run_step, run_steps, script_from_steps
-from sloth.model.versions import parse_version_numbers
-from sloth.node_setup.host_inventory import list_written_paths
-from sloth.node_setup.maintenance import steps
+from sloth.node_setup.maintenance import install_and_remove_steps
+from sloth.node_setup.track_and_undo_host_changes import list_written_paths
+from sloth.phases.assign_node_names_and_addresses import MakeKey
 from sloth.phases.completion_marker import is_stamped, with_stamp
-from sloth.phases.leases import MakeKey
 
 MAINTENANCE_KEY_NAME = "sloth-maintain"
 
@@ -190,28 +190,37 @@ class InstallMaintenance:
         return found
 
     def _install_timer(self, node: Node, cluster: Cluster, secrets: list[Step]) -> Script[None]:
-        *_, answer = yield from run_steps([*secrets, steps.install_python(), steps.ask_maintenance_facts()])
+        *_, answer = yield from run_steps(
+            [*secrets, install_and_remove_steps.install_python(), install_and_remove_steps.ask_maintenance_facts()]
+        )
         python = _choose_python(node.name, Facts.parse(answer.out)) or OLDEST_PYTHON  # A dry run has not installed Python.
         architecture = cluster.architecture(node.name)
         release = self.installer.name_release(architecture, python)
-        if not (yield from run_step(steps.ask_release_installed(release))).ok:
+        if not (yield from run_step(install_and_remove_steps.ask_release_installed(release))).ok:
             archives = self.installer.list_archives(architecture, python)
-            yield [*archives, steps.unpack_release(release, python, archives)]
-        timer = steps.install_service_steps(node, cluster, release, python)
-        yield with_stamp(steps.TIMER_STAMP, timer, [*list_written_paths(timer), steps.get_release_marker_path(release)])
+            yield [*archives, install_and_remove_steps.unpack_release(release, python, archives)]
+        timer = install_and_remove_steps.install_service_steps(node, cluster, release, python)
+        yield with_stamp(
+            install_and_remove_steps.TIMER_STAMP,
+            timer,
+            [*list_written_paths(timer), install_and_remove_steps.get_release_marker_path(release)],
+        )
 
     def _remove_maintenance(self, cluster: Cluster) -> PhaseRun:
         nodes = [node for node in cluster.answering if not cluster.fact(node.name).is_untouched]
         having = [node.name for node in nodes if cluster.fact(node.name).get("maintain.installed")]
         if having:
-            yield Each(title=self.title, scripts={name: script_from_steps(steps.remove_maintenance()) for name in having})
+            yield Each(
+                title=self.title,
+                scripts={name: script_from_steps(install_and_remove_steps.remove_maintenance()) for name in having},
+            )
         if len(nodes) == len(cluster.nodes):  # otherwise keep the key, so that a later run cleans the other nodes
             cluster = replace(cluster, record=(yield UpdateRecord(change=_without_maintenance_keys)))
         return replace(cluster, changed=cluster.changed | frozenset(having))
 
 
 def _read_secret(node: str, name: str) -> Generator[PhaseRequest, Any, str]:
-    ask = Ask(title="read a secret for maintenance runs", run=f"cat {steps.SECRETS}/{name}", secret=True)
+    ask = Ask(title="read a secret for maintenance runs", run=f"cat {install_and_remove_steps.SECRETS}/{name}", secret=True)
     answers = yield Each(title=ask.title, scripts={node: run_step(ask)})
     return str(answers[node].out)
 
@@ -241,7 +250,9 @@ def _has_current_timer(installer: Installer, node: Node, cluster: Cluster) -> bo
     fact = cluster.fact(node.name)
     python = _choose_python(node.name, fact)
     release = installer.name_release(cluster.architecture(node.name), python)
-    is_installed = is_stamped(fact, steps.TIMER_STAMP, steps.install_service_steps(node, cluster, release, python))
+    is_installed = is_stamped(
+        fact, install_and_remove_steps.TIMER_STAMP, install_and_remove_steps.install_service_steps(node, cluster, release, python)
+    )
     return (is_installed and not fact.get("maintain.stopped")) or _has_newer_sloth(node, cluster)
 
 
@@ -260,14 +271,19 @@ def _accepts_maintenance_login(node: Node, cluster: Cluster) -> bool:
     fact = cluster.fact(node.name)
     is_known = fact.get("maintain.host_key") == cluster.record.node(node.name).round_host_key
     is_working = fact.is_untouched or (is_known and not fact.get("maintain.stopped"))
-    return is_working and is_stamped(fact, steps.SSH_STAMP, steps.install_ssh_server_steps(node, cluster))
+    return is_working and is_stamped(
+        fact, install_and_remove_steps.SSH_STAMP, install_and_remove_steps.install_ssh_server_steps(node, cluster)
+    )
 
 
 def _start_maintenance_sshd(node: Node, cluster: Cluster) -> Script[str]:
     """Start the node's SSH server for maintenance runs, and return its host key."""
-    wanted = steps.install_ssh_server_steps(node, cluster)
+    wanted = install_and_remove_steps.install_ssh_server_steps(node, cluster)
     *_, answer = yield from run_steps(
-        [*with_stamp(steps.SSH_STAMP, wanted, list_written_paths(wanted)), steps.ask_maintenance_facts()]
+        [
+            *with_stamp(install_and_remove_steps.SSH_STAMP, wanted, list_written_paths(wanted)),
+            install_and_remove_steps.ask_maintenance_facts(),
+        ]
     )
     return Facts.parse(answer.out).get("maintain.host_key")
 
@@ -275,11 +291,11 @@ def _start_maintenance_sshd(node: Node, cluster: Cluster) -> Script[str]:
 def _build_secret_update_steps(fact: Facts, secrets: Mapping[str, str | None]) -> list[Step]:
     present = fact.below("maintain.file.")
     updates: list[Step] = [
-        Put(path=f"{steps.SECRETS}/{name}", content=Secret(content, known=False), mode=0o600)
+        Put(path=f"{install_and_remove_steps.SECRETS}/{name}", content=Secret(content, known=False), mode=0o600)
         for name, content in secrets.items()
         if content is not None and present.get(name) != _hash_text(content)
     ]
-    unwanted = [f"{steps.SECRETS}/{name}" for name in sorted(present.keys() - secrets.keys())]
+    unwanted = [f"{install_and_remove_steps.SECRETS}/{name}" for name in sorted(present.keys() - secrets.keys())]
     return [*updates, *(Do(title=f"remove {path}", run=f"rm -f {quote(path)}") for path in unwanted)]
 
 

@@ -12,14 +12,14 @@ from shlex import quote
 from typing import Any
 
 from sloth.errors import SlothError, StepError, raise_all
-from sloth.mesh.node_steps import SCRIPT
 from sloth.mesh.pair_diagnosis import PairEnd, Report, parse_check_report, unreachable_pair_error
+from sloth.mesh.render_wireguard_config import MeshView, pair_name
 from sloth.mesh.routes import explain_no_direct_route, list_direct_endpoints, relays_between
-from sloth.mesh.wireguard import MeshView, pair_name
-from sloth.model.cluster import Cluster
+from sloth.mesh.wireguard_setup_steps import SCRIPT
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, Say
-from sloth.model.step import Ask, Do, Script, run_step, script_from_steps
+from sloth.model.node_step_types import Ask, Do, Script, run_step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, Say
 from sloth.model.text_formatting import pluralize
 from sloth.model.timeout_factor import SHELL_FACTOR
 

@@ -7,10 +7,19 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from sloth.mesh.invitations.login import find_route_to_waiting_host
-from sloth.mesh.layout import layout_of
-from sloth.mesh.membership import PeerChanges, build_inputs_fact, find_peer_changes, group_outdated_nodes, read_view_digest
-from sloth.mesh.node_steps import (
+from sloth.mesh.incremental_peer_changes import (
+    PeerChanges,
+    build_inputs_fact,
+    find_peer_changes,
+    group_outdated_nodes,
+    read_view_digest,
+)
+from sloth.mesh.interface_name_and_paths import layout_of
+from sloth.mesh.invitations.invited_host_ssh_access import find_route_to_waiting_host
+from sloth.mesh.private_routes import leave_private_routes
+from sloth.mesh.render_wireguard_config import OVERHEAD, MeshView, choose_mtu, files_digest, peer_files, render_node_settings
+from sloth.mesh.routes import choose_relays, has_private_address
+from sloth.mesh.wireguard_setup_steps import (
     UNCHANGED,
     apply_if_cut_off,
     apply_peers,
@@ -25,24 +34,21 @@ from sloth.mesh.node_steps import (
     stop_awaiting_cut,
     update_peer_files,
 )
-from sloth.mesh.private_routes import leave_private_routes
-from sloth.mesh.routes import choose_relays, has_private_address
-from sloth.mesh.wireguard import OVERHEAD, MeshView, choose_mtu, files_digest, peer_files, render_node_settings
-from sloth.model.cluster import Cluster
-from sloth.model.event import Activity
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.missed_changes import is_excluded_from_mesh
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put, Script, Step, run_step, run_steps, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.progress_event_types import Activity
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Put, Script, Step, run_step, run_steps, script_from_steps
 from sloth.phases.completion_marker import digest_steps, with_stamp
-from sloth.phases.hosts.inventory import take_inventory
-from sloth.phases.hosts.private_address import repair_private_addresses
 from sloth.phases.hosts.proxy_and_cas import update_proxy_and_cas
+from sloth.phases.hosts.record_changes_for_undo import take_inventory
+from sloth.phases.hosts.repair_private_interfaces import repair_private_addresses
 from sloth.phases.mesh.check import check_mesh_pairs, find_small_mtu_paths, report_relayed_pairs, require_connected
-from sloth.phases.mesh.tailnet import join_tailnet, leave_tailnet
+from sloth.phases.mesh.join_or_leave_tailscale import join_tailnet, leave_tailnet
 from sloth.phases.mesh.trusted import update_trusted_neighbours
 
 STAMP = "mesh"

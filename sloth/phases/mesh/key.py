@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.mesh.layout import Layout
-from sloth.model.cluster import Cluster
-from sloth.model.step import Do
+from sloth.mesh.interface_name_and_paths import Layout
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Do
 
 
 def new_key_step(layout: Layout) -> Do:

@@ -8,13 +8,13 @@ from typing import Any
 
 from sloth.errors import ConfigError, ConnectError, StepError
 from sloth.mesh.tailscale import node_steps
-from sloth.mesh.tailscale.state import is_logged_in, is_same_server, read_peers
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.mesh.tailscale.parse_tailnet_status import is_logged_in, is_same_server, read_peers
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do, Script, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRequest
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Do, Script, run_step
 
 _MAX_LISTED_PAIRS = 20  # the maximum number of pairs listed in an error
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.mesh.trusted_networks import HOST_PATHS, find_members, list_trusted_steps, remove_trusted_network
-from sloth.mesh.wireguard import MeshView
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Put, Step, script_from_steps
+from sloth.mesh.render_wireguard_config import MeshView
+from sloth.mesh.trusted_network_tunnel_bypass import HOST_PATHS, find_members, list_trusted_steps, remove_trusted_network
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put, Step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun, Say
 from sloth.model.text_formatting import format_short_list
 from sloth.phases.completion_marker import FOLDER, digest_steps, with_stamp
 

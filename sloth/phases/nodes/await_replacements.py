@@ -6,8 +6,8 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
-from sloth.model.event import Activity
-from sloth.model.outage import Leave
+from sloth.model.predicted_outage_types import Leave
+from sloth.model.progress_event_types import Activity
 from sloth.model.timeout_factor import stretched
 from sloth.phases.nodes.zone_guard import require_nodes_in_disk_zones
 

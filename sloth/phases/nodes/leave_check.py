@@ -7,14 +7,14 @@ from dataclasses import dataclass, replace
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
-from sloth.etcd.access import EtcdAccess
-from sloth.etcd.steps import check_snapshot_space
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun, UpdateRecord
-from sloth.model.record import Record
-from sloth.model.step import Script
-from sloth.phases.find_server import require_known_names, require_working_server
-from sloth.phases.kubernetes.quorum import guard_removal
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.etcd.member_and_snapshot_steps import check_snapshot_space
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Script
+from sloth.model.phase_and_request_types import Each, PhaseRun, UpdateRecord
+from sloth.model.saved_cluster_state import Record
+from sloth.phases.find_control_plane_node import require_known_names, require_working_server
+from sloth.phases.kubernetes.etcd_quorum_guard import guard_removal
 
 
 @dataclass(frozen=True)

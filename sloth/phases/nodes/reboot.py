@@ -10,21 +10,35 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import ConnectError, InternalError, KubernetesError
-from sloth.etcd.steps import wait_healthy
-from sloth.model.cluster import Cluster
-from sloth.model.event import Activity
+from sloth.etcd.member_and_snapshot_steps import wait_healthy
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Each, MakeMachines, PhaseRequest, PhaseRun, Say, SurveyMachines, Together, UseLogins
-from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Script, Step, Wait, run_steps, script_from_steps
-from sloth.node_setup import admin_access
-from sloth.node_setup.kubectl.api import KUBELET_PORT, create_node_not_found_error, wait_for_api, wait_for_node_ready
+from sloth.model.node_step_types import Ask, Do, Script, Step, Wait, run_steps, script_from_steps
+from sloth.model.phase_and_request_types import (
+    Each,
+    MakeMachines,
+    PhaseRequest,
+    PhaseRun,
+    Say,
+    SurveyMachines,
+    Together,
+    UseLogins,
+)
+from sloth.model.progress_event_types import Activity
+from sloth.model.saved_cluster_state import Record
+from sloth.node_setup import admin_kubectl_commands
+from sloth.node_setup.kubectl.api_and_node_readiness import (
+    KUBELET_PORT,
+    create_node_not_found_error,
+    wait_for_api,
+    wait_for_node_ready,
+)
 from sloth.node_setup.kubectl.uncordon import uncordon_step
 from sloth.node_setup.restart_wait import READ_BOOT, wait_for_restarted_nodes
+from sloth.phases.build_ssh_logins import Logins
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.find_server import get_kubectl_command, require_running, require_working_server
-from sloth.phases.kubernetes.quorum import guard_temporary_stop
-from sloth.phases.logins import Logins
+from sloth.phases.find_control_plane_node import get_kubectl_command, require_running, require_working_server
+from sloth.phases.kubernetes.etcd_quorum_guard import guard_temporary_stop
 from sloth.phases.machines.create import build_machine_request, build_node
 
 LoginFor = Callable[[Node, Record], Login]
@@ -198,7 +212,7 @@ def wait_for_boot(node: Node, before: str, unit: str) -> Script[str]:
         title="wait for the reboot",
         until=f"[ \"$({READ_BOOT})\" != '{before}' ] && {kubelet}",
         timeout=300.0,
-        diagnose=f"{admin_access.WHY}; uptime; systemctl --failed --no-pager; journalctl -u {unit} -n 20 --no-pager -o cat",
+        diagnose=f"{admin_kubectl_commands.WHY}; uptime; systemctl --failed --no-pager; journalctl -u {unit} -n 20 --no-pager -o cat",
         hint="check the machine's console, then run the same command again",
     )
     _, boot = yield from run_steps([wait, Ask(title="read the boot id", run="cat /proc/sys/kernel/random/boot_id")])

@@ -10,27 +10,27 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.moved_volumes import list_moved_volumes, without_moves_from
-from sloth.backup.node_transfer import NULL_VIEW, TransferView
+from sloth.backup.copy_volume_between_nodes import NULL_VIEW, TransferView
+from sloth.backup.track_volume_moves import list_moved_volumes, without_moves_from
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import Volume
 from sloth.model.node import CORDONED_ANNOTATION, Lease, Login, Node
-from sloth.model.phase import DeleteMachines, Each, PhaseRequest, PhaseRun, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.phase_and_request_types import DeleteMachines, Each, PhaseRequest, PhaseRun, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.text_formatting import format_short_list
-from sloth.model.volume import Volume
 from sloth.phases.drain import drain_if_alive, with_kubeconfig
-from sloth.phases.find_server import build_api_request, find_working_server
+from sloth.phases.find_control_plane_node import build_api_request, find_working_server
 from sloth.phases.hosts.uninstall import clean_removed_host
-from sloth.phases.kubernetes.quorum import guard_and_snapshot
-from sloth.phases.machines.protection import refuse_protected_nodes
-from sloth.phases.mesh.tailnet import report_leftover_devices
+from sloth.phases.kubernetes.etcd_quorum_guard import guard_and_snapshot
+from sloth.phases.machines.check_deletion_protection import refuse_protected_nodes
+from sloth.phases.mesh.join_or_leave_tailscale import report_leftover_devices
 from sloth.phases.nodes.leave_check import mark_leaving
-from sloth.phases.plan import list_leaving_nodes
+from sloth.phases.plan_node_changes import list_leaving_nodes
 from sloth.phases.volumes.guard import accept_loss, find_volumes_at_risk, guard_new_volumes
-from sloth.phases.volumes.longhorn import remove_node_from_longhorn
+from sloth.phases.volumes.remove_node_from_longhorn import remove_node_from_longhorn
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -150,7 +150,7 @@ class RemoveNodes:
     def _delete_replica_claims(self, server: Node, name: str, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
         """Delete the PVCs of a node that has left, so that their controllers build new copies on other nodes."""
         if volumes := _list_rebuilt_volumes(name, cluster):
-            from sloth.phases.replicated_volumes import delete_spare_copies  # slow to import
+            from sloth.phases.await_and_rebuild_volume_copies import delete_spare_copies  # slow to import
 
             yield from self._run_api_request(
                 f"delete the copies of {name}", partial(delete_spare_copies, volumes), server, cluster

@@ -7,19 +7,19 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.model.cluster import Cluster
-from sloth.model.event import Activity
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import CORDONED_ANNOTATION, Node
-from sloth.model.phase import PhaseRequest
+from sloth.model.phase_and_request_types import PhaseRequest
+from sloth.model.progress_event_types import Activity
 from sloth.model.replicated_volumes import may_have_replicated_volumes
 from sloth.model.text_formatting import format_short_list, make_printable
 from sloth.model.timeout_factor import stretched
 from sloth.phases.drain import CONTROL_PLANE_SECONDS, drain_nodes, raise_failures
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
 
 if TYPE_CHECKING:
-    from sloth.analytics.cluster_snapshot import Pod
     from sloth.analytics.drain_planner import DrainPlan, DrainPlanner
+    from sloth.analytics.node_and_pod_model import Pod
     from sloth.kube import Client
     from sloth.kube.workloads.drain_rules import Rules, Say
 
@@ -116,7 +116,7 @@ def find_missing_replicas(server: Node, cluster: Cluster) -> Generator[PhaseRequ
     """Describe each group of replicated volumes that lacks a replica. Raises SlothError."""
     if not may_have_replicated_volumes(cluster.record.addons):
         return ()
-    from sloth.phases.replicated_volumes import list_incomplete_groups  # slow to import
+    from sloth.phases.await_and_rebuild_volume_copies import list_incomplete_groups  # slow to import
 
     return tuple(
         map(str, (yield build_api_request("count the copies of volumes", server, cluster, list_incomplete_groups, changes=False)))

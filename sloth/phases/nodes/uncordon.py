@@ -6,12 +6,12 @@ from collections.abc import Generator, Sequence
 from typing import Any, TypeVar
 
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, Say
-from sloth.model.step import Script
+from sloth.model.node_step_types import Script
+from sloth.model.phase_and_request_types import Each, PhaseRequest, Say
 from sloth.model.text_formatting import format_short_list
-from sloth.node_setup.kubectl.api import check_node_alive
+from sloth.node_setup.kubectl.api_and_node_readiness import check_node_alive
 from sloth.node_setup.kubectl.uncordon import uncordon_nodes
 
 T = TypeVar("T")

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import SettlesUpgrade, Upgrades
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.step import Script
+from sloth.model.node_step_types import Script
 from sloth.phases.completion_marker import with_stamp
-from sloth.phases.hosts.inventory import build_prepare_inventory_steps
-from sloth.phases.prepare import STAMP, list_managed_paths, with_inventory_steps
+from sloth.phases.hosts.record_changes_for_undo import build_prepare_inventory_steps
+from sloth.phases.prepare_hosts_for_kubernetes import STAMP, list_managed_paths, with_inventory_steps
 
 CORDON_REASON = "upgrade"  # the `sloth.dev/cordoned` annotation of a node that an upgrade has cordoned and will uncordon
 # The key in `record.upgrade` that lists the nodes of the most recent batch. The `sloth.dev/cordoned` annotation cannot identify

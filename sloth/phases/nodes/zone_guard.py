@@ -1,6 +1,6 @@
 """Checks that a change of nodes leaves a node in the zone of each disk in use, and does not put etcd's quorum in one zone.
 
-See `sloth.analytics.zonal_disks` for the disks.
+See `sloth.analytics.find_pods_pinned_by_zonal_disks` for the disks.
 """
 
 from __future__ import annotations
@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from sloth.clouds.inherited_locations import predict_locations, read_location
+from sloth.clouds.inherit_predecessor_location import predict_locations, read_location
 from sloth.errors import KubernetesError
 from sloth.model.node import Lease
-from sloth.model.outage import NodeStep, Outages
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.predicted_outage_types import NodeStep, Outages
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.phases.nodes.outages import simulate_steps_on_cluster
+from sloth.phases.nodes.predict_workload_outages import simulate_steps_on_cluster
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -13,16 +13,22 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.lost_volumes import LostVolume, build_lost_volume, list_lost_volumes, with_lost_volume, with_lost_volumes
 from sloth.backup.state_entries import get_keyring
+from sloth.backup.track_pending_volume_restores import (
+    LostVolume,
+    build_lost_volume,
+    list_lost_volumes,
+    with_lost_volume,
+    with_lost_volumes,
+)
 from sloth.contracts.distribution import Distribution
-from sloth.model.cluster import Cluster
-from sloth.model.node_selection import is_node_ready
-from sloth.model.phase import PhaseRun, UpdateRecord
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import Volume, build_relocated_volume, get_reclaim_policy, parse_persistent_volume
+from sloth.model.match_affinity_and_taints import is_node_ready
+from sloth.model.phase_and_request_types import PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.model.volume import Volume, build_relocated_volume, get_reclaim_policy, parse_persistent_volume
 from sloth.phases.drain import with_kubeconfig
-from sloth.phases.find_server import build_api_request, find_working_server
+from sloth.phases.find_control_plane_node import build_api_request, find_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -136,7 +142,7 @@ def list_volume_objects(client: Client, _say: object) -> list[Object]:
 
 def _replace_persistent_volume(note: LostVolume, client: Client, _say: object) -> bool:
     """Replace the old PersistentVolume with its successor. Every step is safe to repeat."""
-    from sloth.phases.claim_pods import ignore_api_statuses
+    from sloth.phases.restart_pods_using_pvc import ignore_api_statuses
 
     successor = json.loads(note.successor)
     [present] = client.look_up([(client.resource("persistentvolumes"), "", note.volume)])
@@ -157,7 +163,7 @@ def _replace_persistent_volume(note: LostVolume, client: Client, _say: object) -
 
 def _point_claim_to_new_node(client: Client, volume: Volume) -> None:
     """Point the PVC to its new node, and force-delete its pods on the old node, where no kubelet would confirm the deletion."""
-    from sloth.phases.claim_pods import has_ended, ignore_api_statuses, list_pods
+    from sloth.phases.restart_pods_using_pvc import has_ended, ignore_api_statuses, list_pods
 
     namespace, _, name = volume.claim.partition("/")
     with ignore_api_statuses(404):  # any update also makes the controller bind a `Lost` PVC now instead of at its next sync

@@ -13,25 +13,25 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.lost_volumes import list_volumes_being_replaced, with_lost_volumes
-from sloth.backup.moved_volumes import find_duplicate_directories
 from sloth.backup.state_entries import get_keyring
+from sloth.backup.track_pending_volume_restores import list_volumes_being_replaced, with_lost_volumes
+from sloth.backup.track_volume_moves import find_duplicate_directories
 from sloth.contracts.distribution import Distribution
 from sloth.errors import Interrupted, KubernetesError, SlothError
-from sloth.model import cloud
-from sloth.model.cluster import Cluster
-from sloth.model.flags import ALLOW_DATA_LOSS
+from sloth.model import cloud_plugin_types
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import Volume
 from sloth.model.node import Node
-from sloth.model.phase import Api, PhaseRequest, PhaseRun, Say, SurveyDisks, SurveyMachines, UpdateRecord
+from sloth.model.phase_and_request_types import Api, PhaseRequest, PhaseRun, Say, SurveyDisks, SurveyMachines, UpdateRecord
+from sloth.model.shared_cli_flag_names import ALLOW_DATA_LOSS
 from sloth.model.text_formatting import pluralize
-from sloth.model.user import UNLISTED, is_unlisted_loss
-from sloth.model.volume import Volume
-from sloth.model.volume_status import NEEDS_KEY, Sources, VolumeView, find_pool_mounts
+from sloth.model.user_interaction import UNLISTED, is_unlisted_loss
+from sloth.model.volume_data_location import NEEDS_KEY, Sources, VolumeView, find_pool_mounts
 from sloth.phases.drain import with_kubeconfig
-from sloth.phases.find_server import find_working_server, list_api_servers
+from sloth.phases.find_control_plane_node import find_working_server, list_api_servers
 from sloth.phases.unfinished_operations import find_unfinished_replacement, find_unrestored_backups
-from sloth.phases.volumes.local_volumes import list_volumes, list_volumes_on_pool_disks
-from sloth.phases.volumes.pool_volumes import PoolVolumes, list_host_path_data, list_pool_volumes, list_used_by_pods
+from sloth.phases.volumes.list_local_volumes import list_volumes, list_volumes_on_pool_disks
+from sloth.phases.volumes.list_pool_disk_data import PoolVolumes, list_host_path_data, list_pool_volumes, list_used_by_pods
 from sloth.phases.volumes.views import DiskInspection, find_data_left_by_pods, inspect_disks
 
 if TYPE_CHECKING:
@@ -175,9 +175,9 @@ def find_volumes_only_on_nodes(
     return [replace(view.volume, gone=not view.has_machine) for view in at_risk]
 
 
-def _list_pool_disks(names: Collection[str], cluster: Cluster) -> Generator[PhaseRequest, Any, list[cloud.Found]]:
+def _list_pool_disks(names: Collection[str], cluster: Cluster) -> Generator[PhaseRequest, Any, list[cloud_plugin_types.Found]]:
     """List the disks at each cloud where these nodes have pool volumes."""
-    disks: list[cloud.Found] = []
+    disks: list[cloud_plugin_types.Found] = []
     for provider in cluster.record.providers:
         if any(node in names and placement.get("volumes") for node, placement in cluster.record.placements(provider).items()):
             disks += yield SurveyDisks(provider=provider)
@@ -186,7 +186,7 @@ def _list_pool_disks(names: Collection[str], cluster: Cluster) -> Generator[Phas
 
 def _read_volumes_from_api(
     recorded: Collection[str],
-    disks: Sequence[cloud.Found],
+    disks: Sequence[cloud_plugin_types.Found],
     of_pools: PoolVolumes,
     client: Client,
     _say: object,

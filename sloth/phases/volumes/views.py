@@ -9,19 +9,19 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.lost_volumes import list_volumes_being_replaced
-from sloth.backup.node_disk_state import list_recorded_stray_dirs
-from sloth.backup.volumes import list_directories_step, parse_directory_listing
+from sloth.backup.query_node_volumes import list_directories_step, parse_directory_listing
+from sloth.backup.remember_node_disk_facts import list_recorded_stray_dirs
+from sloth.backup.track_pending_volume_restores import list_volumes_being_replaced
 from sloth.errors import Interrupted
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Api, Each, PhaseRequest, PhaseRun
-from sloth.model.step import Result, run_step
-from sloth.model.volume import SET_ASIDE, Volume, create_stray_volume
-from sloth.model.volume_status import BackupCopy, Disk, Sources, VolumeView, find_pool_mounts, list_nodes_with_disks
-from sloth.node_setup.data_disks import list_volume_root_dirs
-from sloth.phases.find_server import list_api_servers
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import SET_ASIDE, Volume, create_stray_volume
+from sloth.model.node_step_types import Result, run_step
+from sloth.model.phase_and_request_types import Api, Each, PhaseRequest, PhaseRun
+from sloth.model.volume_data_location import BackupCopy, Disk, Sources, VolumeView, find_pool_mounts, list_nodes_with_disks
+from sloth.node_setup.wait_for_data_disks import list_volume_root_dirs
+from sloth.phases.find_control_plane_node import list_api_servers
 from sloth.phases.unfinished_operations import find_unrestored_backups
-from sloth.phases.volumes.local_volumes import list_volumes
+from sloth.phases.volumes.list_local_volumes import list_volumes
 
 if TYPE_CHECKING:
     from sloth.kube import Client

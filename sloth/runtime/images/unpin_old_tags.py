@@ -8,19 +8,19 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from sloth.contracts.artifact_delivery import RELEASED
+from sloth.contracts.artifact_install_steps import RELEASED
 from sloth.errors import ConnectError, CredentialsError, KubernetesError, ManyErrors
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun, Say, UpdateRecord
-from sloth.model.record import Record
-from sloth.model.step import script_from_steps
-from sloth.node_setup.image_pins import strip_tag
-from sloth.phases.dependencies import Tools
-from sloth.phases.find_server import build_api_request
-from sloth.phases.hosts.loaded_images import LABEL, SERVICE_IMAGE_PREFIX
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import script_from_steps
+from sloth.model.phase_and_request_types import PhaseRun, Say, UpdateRecord
+from sloth.model.saved_cluster_state import Record
+from sloth.node_setup.list_gc_pinned_images import strip_tag
+from sloth.phases.find_control_plane_node import build_api_request
+from sloth.phases.hosts.copy_images_to_new_nodes import LABEL, SERVICE_IMAGE_PREFIX
 from sloth.phases.hosts.unpin_images import build_image_label_step
+from sloth.phases.injected_tools import Tools
 from sloth.phases.unreachable import run_on_reachable_nodes
-from sloth.runtime.images.phases import get_ctr_command
+from sloth.runtime.images.load_list_remove_phases import get_ctr_command
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -75,9 +75,9 @@ class Release:
 
     def _read(self, client: Client) -> Iterator[str]:
         """Yield the text of everything that can start a pod, now or after a rollback."""
-        from sloth.applications.deploy_journal import JOURNAL_LABEL
-        from sloth.kube.applying.history import FIRST_PARTS, read_public_objects
-        from sloth.kube.applying.plan import ApplySet
+        from sloth.applications.deploy_lock_and_history_store import JOURNAL_LABEL
+        from sloth.kube.applying.plan_types import ApplySet
+        from sloth.kube.applying.rollback_history import FIRST_PARTS, read_public_objects
 
         for kind in _WORKLOADS.split():
             yield json.dumps([item.get("spec") or item.get("data") for item in client.list(kind, "*")])

@@ -15,15 +15,15 @@ from pathlib import Path
 
 from sloth.backup.state_entries import get_keyring, with_merged_keys
 from sloth.config.load import Loaded, load_recorded_spec
-from sloth.contracts.secret_ref import use_supplied
-from sloth.files.paths import cache_dir
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.contracts.resolve_secret_references import use_supplied
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.node_setup.proxy_and_certificates import list_no_proxy_entries
 from sloth.node_setup.state_copy import STATE_FILE, format_spec_archive_name
+from sloth.runtime.load_spec_and_state import data_root, state_address, state_of
 from sloth.runtime.pulumi import write_pulumi_state
-from sloth.runtime.spec import data_root, state_address, state_of
 from sloth.runtime.state_sync.replica_format import unpack_replica
 from sloth.state.export_file import Export
 

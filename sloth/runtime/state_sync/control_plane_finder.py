@@ -6,21 +6,21 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.contracts.provider import Ends
 from sloth.errors import SlothError, StateError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Login, Machine
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import format_short_list
+from sloth.phases.build_ssh_logins import Logins
 from sloth.phases.hosts.uninstall import recall_only_server
-from sloth.phases.kubernetes.control_plane import explain_lost_control_plane
-from sloth.phases.logins import Logins
+from sloth.phases.kubernetes.create_or_join_control_plane import explain_lost_control_plane
 from sloth.phases.machines.create import build_node
 from sloth.phases.unreachable import build_stopped_error
-from sloth.runtime.context_protocol import OpenRun
-from sloth.runtime.machines import make_machines
+from sloth.runtime.create_provider_adapter import make_machines
+from sloth.runtime.run_context_protocol import OpenRun
 
 
 class ControlPlaneFinder:

@@ -12,19 +12,19 @@ from functools import partial
 from sloth import registry
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import Interrupted, ManyErrors, SlothError
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.secret_encryption import RecordSeal
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.manifests.encrypt_history_secrets import RecordSeal
 from sloth.manifests.source_pins import SourcePins
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.node_setup.state_copy import Caller
-from sloth.runtime.context_protocol import OpenRun
-from sloth.runtime.firewall_access import reallow_recorded_address
-from sloth.runtime.lock_file import lock_path, spec_folder
-from sloth.runtime.spec import data_root
+from sloth.runtime.allow_own_ip_in_firewall import reallow_recorded_address
+from sloth.runtime.find_version_lock_file import lock_path, spec_folder
+from sloth.runtime.load_spec_and_state import data_root
+from sloth.runtime.run_context_protocol import OpenRun
+from sloth.runtime.state_sync.compare_and_update_replicas import NodeGuard, RunTraits
 from sloth.runtime.state_sync.control_plane_finder import ControlPlaneFinder
-from sloth.runtime.state_sync.guard import StateGuard
-from sloth.runtime.state_sync.node_guard import NodeGuard, RunTraits
-from sloth.runtime.state_sync.replaced_secrets import can_restore_secret
+from sloth.runtime.state_sync.outdated_state_guard import StateGuard
+from sloth.runtime.state_sync.refuse_outdated_secrets import can_restore_secret
 from sloth.runtime.state_sync.replica_sessions import Servers
 from sloth.state.lock_owner import EXPIRY, get_pid_namespace_id, make_current_owner
 
@@ -46,7 +46,7 @@ def make_state_guard(context: OpenRun, *, changes: bool, rehearses: bool, quiet:
     state = guard.state if changes else adapters.state
     context.adapters = replace(adapters, guard=guard, state=state, transport=guard.watch(adapters.transport))
     if changes and isinstance(guard, NodeGuard) and any(pool.autoscale for pool in context.loaded.spec.pools):
-        from sloth.runtime.state_sync.lock_lending import Lender
+        from sloth.runtime.state_sync.lend_lock_to_autoscaler import Lender
 
         context.adapters = replace(context.adapters, lender=Lender(context, guard))
     return guard
@@ -92,7 +92,7 @@ def derive_computer_id(options: Options) -> str:
 
 
 def _make_managed_guard(context: OpenRun, traits: RunTraits) -> StateGuard:
-    from sloth.runtime.state_sync.managed_guard import ManagedGuard  # the Kubernetes client is slow to import
+    from sloth.runtime.state_sync.managed_cluster_guard import ManagedGuard  # the Kubernetes client is slow to import
 
     return ManagedGuard(context, traits) if traits.needs_newest else StateGuard(context.adapters.state, context.record)
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from sloth.contracts.transport import Session, Transport
 from sloth.errors import ConnectError
 from sloth.model.node import Login
-from sloth.model.step import Ask, Feed, Result, Step, Wait
+from sloth.model.node_step_types import Ask, Feed, Result, Step, Wait
 from sloth.runtime.state_sync.replica_sessions import Servers
 
 

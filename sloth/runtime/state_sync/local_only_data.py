@@ -9,15 +9,15 @@ import re
 from dataclasses import replace
 
 from sloth import registry
+from sloth.backup.query_node_volumes import with_key_fingerprints
 from sloth.backup.state_entries import get_keyring, with_merged_keys, without_private_keys
-from sloth.backup.volumes import with_key_fingerprints
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.model.applied_spec_history import mark_foreign_edits
 from sloth.model.missed_changes import BACKUP_KEY
-from sloth.model.record import Record
-from sloth.model.spec_edits import mark_foreign_edits
-from sloth.node_setup.custom.referenced_values import list_value_keys
-from sloth.runtime.state_sync.pulumi_checkpoint import remove_credentials
-from sloth.runtime.state_sync.spec_effects import find_references, select_values
+from sloth.model.saved_cluster_state import Record
+from sloth.node_setup.custom.save_values_for_autoscaler import list_value_keys
+from sloth.runtime.state_sync.inspect_pulumi_state import remove_credentials
+from sloth.runtime.state_sync.list_spec_local_actions import find_references, select_values
 from sloth.state.export_file import Export
 
 _LOGIN_FIELDS = ("spec.providers.", "spec.pools.*.hosts.", "spec.network.dns.", "spec.backup.", "spec.git.")

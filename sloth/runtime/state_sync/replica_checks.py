@@ -11,24 +11,24 @@ from typing import Any
 
 import yaml
 
-from sloth.config.merge import merge
+from sloth.config.merge_yaml_trees import merge
 from sloth.config.renamed_fields import apply_renames
 from sloth.config.yaml_reader import parse_spec_file
-from sloth.config.yaml_tree import Mark, build_tree
-from sloth.contracts.ssh_config import DEFAULT_KEYS, Destination, find_files, read_config
+from sloth.config.yaml_tree_with_positions import Mark, build_tree
+from sloth.contracts.read_user_ssh_config import DEFAULT_KEYS, Destination, find_files, read_config
 from sloth.errors import ConfigError, StateError
+from sloth.model.common_command_options import Options
 from sloth.model.lost_node_hints import REFRESH
-from sloth.model.maintenance import get_local_node_name
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.maintenance_settings import get_local_node_name
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.text_formatting import make_printable
+from sloth.runtime.collect_spec_for_export import find_cluster_spec
 from sloth.runtime.confirmation import confirm
+from sloth.runtime.load_spec_and_state import data_root, state_address
 from sloth.runtime.pulumi import read_pulumi_state
-from sloth.runtime.spec import data_root, state_address
-from sloth.runtime.spec_files import find_cluster_spec
-from sloth.runtime.state_sync.pulumi_checkpoint import list_stack_effects, list_stack_problems
-from sloth.runtime.state_sync.spec_effects import Effect, list_spec_effects, select_values
+from sloth.runtime.state_sync.inspect_pulumi_state import list_stack_effects, list_stack_problems
+from sloth.runtime.state_sync.list_spec_local_actions import Effect, list_spec_effects, select_values
 from sloth.state.export_file import Export
 
 _NAME = re.compile(r"(\w[\w.+-]*)?")

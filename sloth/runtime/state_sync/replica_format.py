@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import StateError
 from sloth.install_hints import suggest_sloth_upgrade
-from sloth.model.record import FIRST_SCHEMA, Record
+from sloth.model.saved_cluster_state import FIRST_SCHEMA, Record
 from sloth.node_setup.state_copy import Head
-from sloth.runtime.spec_files import collect_files
+from sloth.runtime.collect_spec_for_export import collect_files
 from sloth.runtime.state_sync.local_only_data import remove_local_data
 from sloth.state.encryption import UNREADABLE
 from sloth.state.export_file import Export, dump_export, parse_export

@@ -8,12 +8,12 @@ from functools import partial
 
 from sloth.contracts.transport import Transport
 from sloth.engine.fan_out import fan_out
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.script_runner import Kept
-from sloth.engine.stop import Stop
 from sloth.errors import SlothError, StateError
 from sloth.model.node import Login
-from sloth.model.program_output import quote_output
-from sloth.model.step import Feed, Result
+from sloth.model.node_step_types import Feed, Result
+from sloth.model.withhold_program_output import quote_output
 from sloth.node_setup.state_copy import TITLE, Report, parse_report, read_replica_file_step
 
 _CONNECT_TIMEOUT = 15.0  # seconds

@@ -14,12 +14,12 @@ from typing import Any
 
 import yaml
 
-from sloth.config.differences import digest_values_by_path
+from sloth.config.diff_against_applied_spec import digest_values_by_path
 from sloth.config.load import Loaded
 from sloth.model.secret import Secret
-from sloth.runtime.lock_file import LOCK, peek_lock
+from sloth.runtime.find_version_lock_file import LOCK, peek_lock
+from sloth.runtime.list_file_and_env_references import list_references
 from sloth.runtime.spec_location import SPEC_FILE, list_relative_spec_paths
-from sloth.runtime.spec_references import list_references
 
 IN_FILE = ": "  # in the paths of all that is not in the spec itself
 _MAX_VALUES_BYTES = 16 << 10  # a longer file of values is one value, so that the record stays small

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from sloth.web.feed import Feed
 from sloth.web.feeds.logs import follow_logs
 from sloth.web.feeds.object import follow_object
 from sloth.web.feeds.rows import follow_rows
 from sloth.web.feeds.run import follow_run
+from sloth.web.live_feed_types import Feed
 
 FEEDS: dict[str, Feed] = {
     "logs": follow_logs,

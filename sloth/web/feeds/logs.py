@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from contextlib import aclosing
 
-from sloth.web.feed import FeedRequest, Frames
+from sloth.web.live_feed_types import FeedRequest, Frames
 from sloth.web.objects.logs import LogQuery, LogReader, strip_terminal_codes
-from sloth.web.objects.target import TargetMessage, find_target
+from sloth.web.objects.resolve_requested_object import TargetMessage, find_target
 
 MAX_LINE_LENGTH = 8000  # characters; the download has the rest
 _PAUSE = 0.05  # seconds, in which lines gather

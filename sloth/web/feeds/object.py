@@ -10,14 +10,14 @@ from contextlib import aclosing, suppress
 from typing import Any
 
 from sloth.errors import SlothError
-from sloth.fleet.scope import open_scope
+from sloth.fleet.request_scope import open_scope
 from sloth.kube import ApiError
 from sloth.kube.workloads.object_health import is_sick
-from sloth.web.feed import FeedRequest, Frames
+from sloth.web.live_feed_types import FeedRequest, Frames
 from sloth.web.objects.diagnosis import LiveDiagnosis
-from sloth.web.objects.pods import escape_field_selector
+from sloth.web.objects.find_owned_pods import escape_field_selector
+from sloth.web.objects.resolve_requested_object import Target, TargetMessage, find_target
 from sloth.web.objects.summary import list_permitted_actions, summarize_object
-from sloth.web.objects.target import Target, TargetMessage, find_target
 from sloth.web.overview.data_sources import Sources
 
 # Seconds. The object itself is watched; its events are read again after this time, and so is all without a watch.

@@ -8,11 +8,11 @@ from typing import Annotated
 
 import msgspec
 
-from sloth.kube.api import Select
-from sloth.web.feed import FeedRequest, Frames
-from sloth.web.overview.watched_lists import WatchedLists
+from sloth.kube.selectors_patches_and_pages import Select
+from sloth.web.live_feed_types import FeedRequest, Frames
+from sloth.web.overview.watched_object_cache import WatchedLists
 from sloth.web.short_watches import NAMESPACE
-from sloth.web.tables.informer_hub import InformerHub, Source
+from sloth.web.tables.share_informers_between_tabs import InformerHub, Source
 
 _FRAME_INTERVAL = 0.2  # seconds between frames: nobody reads faster, and each costs the tab a sort
 

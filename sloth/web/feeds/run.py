@@ -9,12 +9,12 @@ from typing import Any
 
 import msgspec
 
-from sloth.model.event import Event
-from sloth.web.feed import FeedRequest, Frames
-from sloth.web.runs.access import open_run, read_run_detail
+from sloth.model.progress_event_types import Event
+from sloth.web.live_feed_types import FeedRequest, Frames
+from sloth.web.runs.authorize_and_read_run import open_run, read_run_detail
 from sloth.web.runs.progress_board import ProgressBoard, parse_event_line
 from sloth.web.runs.run_files import RunFolder, Start
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 _PAUSE = 0.25  # seconds between two looks at the files
 _SENT_EVENTS = 1000  # of a frame, the newest; /lines has all

@@ -9,7 +9,7 @@ from itertools import groupby
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import ENDED
 from sloth.kube.workloads.pod_resources import has_resource_limit, sum_resource
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 from sloth.model.text_formatting import format_short_list, pluralize
 from sloth.web.graphs.model import Chart, Gap, Graphs, Line, Unit, Values
 

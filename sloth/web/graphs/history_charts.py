@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from pathlib import PurePosixPath
 
-from sloth.analytics.usage_samples import Sample, Samples
+from sloth.analytics.resample_usage_for_graphs import Sample, Samples
 from sloth.web.graphs import chart_lines
 from sloth.web.graphs.model import Chart, Gap, Graphs, Line, NoHistory, Span, Unit, Values
 

@@ -7,8 +7,8 @@ from collections.abc import Collection, Sequence
 
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.owners import Key
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.find_pod_workload import Key
+from sloth.kube.workloads.typed_view_base import part
 from sloth.model.text_formatting import format_short_list
 from sloth.web.graphs import chart_lines
 from sloth.web.graphs.model import Graphs

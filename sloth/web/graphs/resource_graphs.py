@@ -10,24 +10,24 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from sloth.analytics.resample_usage_for_graphs import Restart, Samples
 from sloth.analytics.rightsizing import is_named_after
-from sloth.analytics.usage_samples import Restart, Samples
-from sloth.fleet.permitted_lists import list_if_permitted
+from sloth.fleet.list_permitted_objects import list_if_permitted
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.owners import WORKLOADS, Key, build_object_key, find_workload
+from sloth.kube.workloads.find_pod_workload import WORKLOADS, Key, build_object_key, find_workload
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.view import part, text
-from sloth.model.volume import parse_persistent_volume
-from sloth.web.graphs import history_charts, traffic
+from sloth.kube.workloads.typed_view_base import part, text
+from sloth.model.local_volume_types import parse_persistent_volume
+from sloth.web.graphs import history_charts, site_request_charts
 from sloth.web.graphs.chart_lines import RESOURCES, add_request_limit_lines, drop_gaps_before, sum_requests_and_limits
 from sloth.web.graphs.live import draw_live_nodes, draw_live_pods
-from sloth.web.graphs.marks import add_marks, mark_deploys, mark_restarts, mark_rollouts
+from sloth.web.graphs.mark_deploys_and_restarts import add_marks, mark_deploys, mark_restarts, mark_rollouts
 from sloth.web.graphs.model import Graphs, Mark, NoHistory, Span
 from sloth.web.graphs.sample_reader import RecordedSamples, read_samples
-from sloth.web.objects.target import Target
+from sloth.web.objects.resolve_requested_object import Target
+from sloth.web.overview.cpu_memory_usage import sample_usage
 from sloth.web.overview.data_sources import Sources, is_outage
-from sloth.web.overview.usage import sample_usage
 
 
 async def graph_cluster(sources: Sources, span: Span, namespace: str, busiest: int) -> Graphs:
@@ -81,7 +81,7 @@ async def graph_object(sources: Sources, span: Span, target: Target) -> Graphs:
 async def graph_application(sources: Sources, span: Span, client: AsyncClient, site: Object) -> Graphs:
     """Draw the requests to an application, and the CPU and memory of its site. Raises SlothError, ManyErrors."""
     key = build_object_key("deployments.apps", site)
-    no_traffic = await traffic.explain_missing_traffic(client, key)
+    no_traffic = await site_request_charts.explain_missing_traffic(client, key)
     graphs = await _graph_pods(
         sources, span, client, key, site, with_traffic=not no_traffic, deploys=await mark_deploys(client, key)
     )
@@ -152,7 +152,7 @@ async def _graph_pods(
         named = bool(node) or await client.may("list", "nodes")
         graphs = await asyncio.to_thread(history_charts.draw_pods, span, samples, owns, since, node=node, named=named)
         if with_traffic:
-            await asyncio.to_thread(traffic.add_traffic_charts, graphs, samples, key, since, named=named)
+            await asyncio.to_thread(site_request_charts.add_traffic_charts, graphs, samples, key, since, named=named)
         if not is_pod:
             _add_node_removal_note(graphs, samples, since)
         restarts = [restart for restart in samples.list_restarts() if restart.at >= since and owns(restart.pod)]

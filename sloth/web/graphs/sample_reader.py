@@ -6,14 +6,14 @@ import time
 from dataclasses import dataclass, replace
 
 from sloth import registry
-from sloth.analytics.usage_history import DAY, HOUR
-from sloth.analytics.usage_samples import File, Samples, Selection
+from sloth.analytics.parse_usage_history import DAY, HOUR
+from sloth.analytics.resample_usage_for_graphs import File, Samples, Selection
 from sloth.engine import operation_log
 from sloth.errors import SlothError
-from sloth.files.paths import cluster_dir, data_dir
-from sloth.fleet.threads import run_in_daemon_thread
+from sloth.files.data_and_cache_directories import cluster_dir, data_dir
+from sloth.fleet.run_in_daemon_thread import run_in_daemon_thread
 from sloth.kube.wire import Request
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.web.graphs.model import NoHistory, Span
 from sloth.web.overview.data_sources import Sources
 
@@ -60,7 +60,7 @@ async def _load_samples(sources: Sources, selection: Selection) -> Samples | Non
 
 def _read_over_ssh(options: Options, selection: Selection) -> Samples | None:
     from sloth.operations.history import actions  # with paramiko and the providers
-    from sloth.runtime.spec import load_selected_spec
+    from sloth.runtime.load_spec_and_state import load_selected_spec
 
     samples = actions.read_samples(options, selection)
     if not samples:
@@ -76,7 +76,7 @@ def _find_last_node_removal(options: Options, cluster: str) -> float:
 
     Neither the state nor Kubernetes remembers a removed node.
     """
-    from sloth.phases.nodes.old_nodes import RetireOldNodes
+    from sloth.phases.nodes.keep_until_replaced import RetireOldNodes
     from sloth.phases.nodes.remove import RemoveNodes
 
     phases = (RemoveNodes.title, RetireOldNodes.title)  # the autoscaler's phase has the first title too

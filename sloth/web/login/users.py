@@ -14,7 +14,7 @@ from argon2.exceptions import InvalidHashError, VerificationError
 from sloth.errors import UsageError
 from sloth.kube.connection import Impersonation
 from sloth.model.spec import LOCAL_USER_PREFIX
-from sloth.web.login.store import Store
+from sloth.web.login.user_session_database import Store
 
 SHORTEST_PASSWORD, LONGEST_PASSWORD = 12, 1024
 _NAME = re.compile(r"[a-z0-9][a-z0-9._@+-]{0,62}")

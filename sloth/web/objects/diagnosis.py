@@ -8,27 +8,27 @@ from functools import partial
 from pydantic import BaseModel, Field
 
 from sloth.assistant.diagnosis import cause as assistant
-from sloth.assistant.diagnosis.applications import examine_applications
 from sloth.assistant.diagnosis.cluster_reader import Reader
-from sloth.assistant.diagnosis.pod_case import WORKLOADS, to_target
+from sloth.assistant.diagnosis.merge_application_verdicts import examine_applications
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import WORKLOADS, to_target
 from sloth.assistant.diagnosis.report_format import describe_facts, format_frequent_line
 from sloth.assistant.diagnosis.root_causes import investigate_with_reader
 from sloth.assistant.diagnosis.starting_points import Start, start_at_pod, start_at_target
 from sloth.assistant.diagnosis.symptoms import find_by_name, group_similar_sick_pods
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.errors import SlothError, flat
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.health.applications.verdict import Verdict
 from sloth.health.logs.error_lines import group_errors, is_error
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import Tone, is_sick, list_container_statuses, summarize_state
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 from sloth.model.severity import Severity
-from sloth.web.findings import ShownFinding, convert_cause
-from sloth.web.objects.listening_ports import KeptSockets, PageReader
+from sloth.web.convert_causes_to_findings import ShownFinding, convert_cause
+from sloth.web.objects.cache_pod_listening_ports import KeptSockets, PageReader
+from sloth.web.objects.find_owned_pods import has_pods
 from sloth.web.objects.logs import strip_terminal_codes
-from sloth.web.objects.pods import has_pods
 from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.data_sources import Sources
 

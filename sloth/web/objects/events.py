@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
-from sloth.web.objects.pods import escape_field_selector
+from sloth.web.objects.find_owned_pods import escape_field_selector
 
 
 async def list_events(client: AsyncClient, item: Object) -> list[Object]:

@@ -20,9 +20,9 @@ from sloth.kube.wire import SILENCE, Object, Request
 from sloth.kube.workloads.log_lines import ALL, LineSplitter, LogLine, LogOptions, Source, containers
 from sloth.kube.workloads.object_health import find_blocking_init_container
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.view import Map, part, parts
-from sloth.web.objects.pods import POD, get_group_kind, has_pods, list_application_pods, list_pods
-from sloth.web.objects.target import Target
+from sloth.kube.workloads.typed_view_base import Map, part, parts
+from sloth.web.objects.find_owned_pods import POD, get_group_kind, has_pods, list_application_pods, list_pods
+from sloth.web.objects.resolve_requested_object import Target
 
 MAX_OPEN_LOGS = 20  # each has a connection to the cluster
 RESCAN = 2.0  # seconds between looks for new pods and restarted containers

@@ -9,7 +9,7 @@ from fastapi import Response
 
 from sloth.kube import AsyncClient
 from sloth.kube.losses import Loss
-from sloth.web.objects.target import add_warning
+from sloth.web.objects.resolve_requested_object import add_warning
 
 _MAX_WARNING_BYTES = 2000  # nginx by default answers 502 if all headers together exceed 4 KiB
 

@@ -9,18 +9,18 @@ from typing import Literal
 from pydantic import BaseModel, Field
 
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
-from sloth.kube.api import Select
 from sloth.kube.describing.other_kinds import list_claims
-from sloth.kube.kstatus import has_ready_condition
+from sloth.kube.object_readiness import has_ready_condition
+from sloth.kube.selectors_patches_and_pages import Select
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object
+from sloth.kube.workloads.cpu_memory_usage_tables import Usage, node_usage, pod_usage
 from sloth.kube.workloads.pod_resources import has_resource_limit, list_long_running_containers, sum_resource
 from sloth.kube.workloads.quantity import parse_quantity
-from sloth.kube.workloads.usage import Usage, node_usage, pod_usage
-from sloth.kube.workloads.view import part, parts, text
+from sloth.kube.workloads.typed_view_base import part, parts, text
 from sloth.model.text_formatting import format_short_list
-from sloth.web.objects.pods import POD, drop_foreign_pods, escape_field_selector, get_group_kind, has_pods
-from sloth.web.tables.cells import count_restarts
+from sloth.web.objects.find_owned_pods import POD, drop_foreign_pods, escape_field_selector, get_group_kind, has_pods
+from sloth.web.tables.column_definitions import count_restarts
 from sloth.web.tables.pod_usage import POD_METRICS
 
 MOST_SUMMED = 2000

@@ -9,12 +9,12 @@ from datetime import UTC, datetime
 from pydantic import BaseModel, Field
 
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.api import EVERY, Select
+from sloth.kube.selectors_patches_and_pages import EVERY, Select
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import Tone, is_sick, summarize_state
-from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.web.objects.pods import POD, SERVICE, WORKLOADS, get_group_kind, has_pods
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
+from sloth.web.objects.find_owned_pods import POD, SERVICE, WORKLOADS, get_group_kind, has_pods
 
 MOST_LISTED, MOST_SHOWN, _DEPTH = 500, 8, 3
 _OWNED = {("apps", "Deployment"): ["apps/v1/ReplicaSet"], ("batch", "CronJob"): ["batch/v1/Job"]}

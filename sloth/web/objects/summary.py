@@ -7,19 +7,19 @@ from datetime import UTC, datetime
 
 from pydantic import BaseModel, Field
 
-from sloth.fleet.changes.manifests import strip_managed_fields
-from sloth.fleet.plans.app_workloads import identify_app_workload
+from sloth.fleet.changes.parse_manifests import strip_managed_fields
+from sloth.fleet.plans.identify_app_workloads import identify_app_workload
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import ApiError
-from sloth.kube.applying.redact_secrets import mask_secret_values
+from sloth.kube.applying.extract_and_encrypt_secrets import mask_secret_values
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import Tone, is_sick, read_state
 from sloth.kube.workloads.status_conventions import judge_condition, list_maps
-from sloth.kube.workloads.view import part
+from sloth.kube.workloads.typed_view_base import part
 from sloth.web.objects.diagnosis import Cause, Diagnosis
 from sloth.web.objects.events import list_events
-from sloth.web.objects.pods import has_pods
-from sloth.web.objects.target import Target
+from sloth.web.objects.find_owned_pods import has_pods
+from sloth.web.objects.resolve_requested_object import Target
 
 MOST_EVENTS = 100
 _SCALED = {"Deployment", "StatefulSet", "ReplicaSet", "ReplicationController"}  # built-in kinds need no discovery

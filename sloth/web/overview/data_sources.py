@@ -11,32 +11,32 @@ from typing import Annotated, Any
 import msgspec
 from fastapi import Depends, Request
 
-from sloth.analytics.usage_samples import Samples
+from sloth.add_options_to_hints import add_cluster_option, add_selection_options
+from sloth.analytics.resample_usage_for_graphs import Samples
 from sloth.assistant.diagnosis.cluster_reader import LogCounts
-from sloth.assistant.probing.pods import Socket
+from sloth.assistant.probing.in_container_network_probes import Socket
 from sloth.errors import ConnectError, SlothError
-from sloth.files.msgspec_types import prepare
+from sloth.files.msgspec_thread_safety import prepare
 from sloth.fleet import ClusterInfo
-from sloth.fleet.access_review import GROUP
-from sloth.fleet.permitted_lists import API_TIMEOUT
-from sloth.fleet.scope import open_scope
-from sloth.fleet.threads import run_in_daemon_thread
-from sloth.health.probe import Probe
-from sloth.hints import add_cluster_option, add_selection_options
+from sloth.fleet.authorize_sloth_operations import GROUP
+from sloth.fleet.list_permitted_objects import API_TIMEOUT
+from sloth.fleet.request_scope import open_scope
+from sloth.fleet.run_in_daemon_thread import run_in_daemon_thread
+from sloth.health.machine_readable_result import Probe
 from sloth.kube import ApiError, AsyncClient, wire
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.web import permissions
 from sloth.web.accepted_warnings import Acceptance, read_acceptances
-from sloth.web.callers import Caller
+from sloth.web.caller_and_session_types import Caller
 from sloth.web.failures import Refusal
-from sloth.web.overview.applications import Applications, read_applications
 from sloth.web.overview.cache import Answer, CachedResult, LruCache
-from sloth.web.overview.inventory import Inventory, take_inventory
-from sloth.web.overview.problem_survey import Survey, take_survey
+from sloth.web.overview.diagnose_cluster_problems import Survey, take_survey
+from sloth.web.overview.group_workloads_into_apps import Applications, read_applications
+from sloth.web.overview.list_visible_objects import Inventory, take_inventory
 from sloth.web.overview.usage_history import History
-from sloth.web.overview.watched_lists import WatchedLists
+from sloth.web.overview.watched_object_cache import WatchedLists
 from sloth.web.route_dependencies import CallerDep, ClusterDep, ServerDep
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 # Seconds
 PROBE_AGE, URGENT_PROBE_AGE, OUTDATED_PROBE_AGE = 30.0, 10.0, 3.0
@@ -212,7 +212,7 @@ def is_outage(error: BaseException) -> bool:
 
 
 def _probe_cluster(options: Options) -> Probe:
-    from sloth.operations.health.probe import probe_cluster  # with paramiko and the providers
+    from sloth.operations.health.probe_for_polling_servers import probe_cluster  # with paramiko and the providers
 
     return probe_cluster(options)
 

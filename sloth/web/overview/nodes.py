@@ -7,16 +7,16 @@ from contextlib import suppress
 from pydantic import BaseModel, Field
 
 from sloth.errors import ManyErrors, SlothError
-from sloth.health.probe import Link, Probe, ProbedNode
+from sloth.health.machine_readable_result import Link, Probe, ProbedNode
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import Tone, summarize_state
-from sloth.kube.workloads.view import part, text
+from sloth.kube.workloads.typed_view_base import part, text
 from sloth.web.failures import Refusal
+from sloth.web.overview.cpu_memory_usage import sample_usage
 from sloth.web.overview.data_sources import PAGE_WAIT_SECONDS, Sources
-from sloth.web.overview.inventory import Inventory
-from sloth.web.overview.kube_rules import read_allocatable
-from sloth.web.overview.usage import sample_usage
+from sloth.web.overview.find_problems_in_kube_data import read_allocatable
+from sloth.web.overview.list_visible_objects import Inventory
 
 
 class Amount(BaseModel):

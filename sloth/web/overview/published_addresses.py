@@ -11,7 +11,7 @@ from pydantic import BaseModel, Field
 
 from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.view import Map, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, part, parts, text
 
 _SCHEMES = {80: "http", 443: "https"}
 _LINKABLE = re.compile(r"([a-zA-Z0-9.-]+|\[[0-9a-fA-F:]+\])(:\d+)?(/[\w./~%-]*)?", re.ASCII)  # no wildcard or pattern

@@ -8,25 +8,25 @@ from typing import Literal
 
 from pydantic import BaseModel, Field
 
-from sloth.assistant.diagnosis.health_confidence import UNREADY_PODS
+from sloth.assistant.diagnosis.explain_no_cause_found import UNREADY_PODS
 from sloth.errors import ManyErrors, SlothError
-from sloth.health.applications.rules import AREA
+from sloth.health.applications.site_and_deploy_checks import AREA
 from sloth.health.applications.verdict import Verdict
-from sloth.health.probe import Probe
+from sloth.health.machine_readable_result import Probe
 from sloth.kube import EVERYWHERE
 from sloth.kube.workloads.object_health import Tone, is_node_ready
 from sloth.model.text_formatting import pluralize
-from sloth.terminal.times import age
+from sloth.terminal.format_time import age
 from sloth.web.failures import Problem, serialize_error
-from sloth.web.overview import kube_rules
-from sloth.web.overview.applications import Applications, rank_applications
+from sloth.web.overview import find_problems_in_kube_data
 from sloth.web.overview.cache import Answer
-from sloth.web.overview.concern import Concern, identify_concern
 from sloth.web.overview.data_sources import Sources, is_outage
-from sloth.web.overview.inventory import Inventory
-from sloth.web.overview.probe_rules import is_cluster_stopped, split_problems_and_risks
-from sloth.web.overview.problem_survey import Survey, build_unread_concern
-from sloth.web.overview.root_causes import merge_symptoms
+from sloth.web.overview.diagnose_cluster_problems import Survey, build_unread_concern
+from sloth.web.overview.find_problems_in_node_facts import is_cluster_stopped, split_problems_and_risks
+from sloth.web.overview.group_workloads_into_apps import Applications, rank_applications
+from sloth.web.overview.list_visible_objects import Inventory
+from sloth.web.overview.merge_duplicate_problems import merge_symptoms
+from sloth.web.overview.problem_and_risk_types import Concern, identify_concern
 from sloth.web.runs.demo_launcher import SIMULATED_VERBS
 
 MOST_CONCERNS = 100
@@ -169,8 +169,14 @@ def _gather_concerns(
     surveyed = (survey.value or Survey([], [])).list_problems(_list_verdicts(below))
     if found:
         explained = {concern.about for concern in surveyed}
-        problems += [concern for concern in kube_rules.find_node_problems(found) if concern.about not in explained]
-        risks += [risk for risk in kube_rules.find_risks(found) if not (risk.code == "out-of-memory" and risk.about in explained)]
+        problems += [
+            concern for concern in find_problems_in_kube_data.find_node_problems(found) if concern.about not in explained
+        ]
+        risks += [
+            risk
+            for risk in find_problems_in_kube_data.find_risks(found)
+            if not (risk.code == "out-of-memory" and risk.about in explained)
+        ]
     problems += surveyed
     if survey.error:
         problems.append(build_unread_concern("Workloads and other objects", _describe_error(survey.error).summary))

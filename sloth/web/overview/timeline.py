@@ -5,9 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from sloth.errors import SlothError
-from sloth.fleet.permitted_lists import choose_namespace
-from sloth.fleet.scope import Scope
-from sloth.fleet.timeline import (
+from sloth.fleet.change_timeline import (
     Change,
     can_list_runs,
     choose_newest,
@@ -16,8 +14,10 @@ from sloth.fleet.timeline import (
     read_operation_log,
     read_rollouts_and_events,
 )
+from sloth.fleet.list_permitted_objects import choose_namespace
+from sloth.fleet.request_scope import Scope
 from sloth.kube.workloads.object_health import Tone
-from sloth.terminal.times import age
+from sloth.terminal.format_time import age
 from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.data_sources import Sources, is_outage
 from sloth.web.runs.store import Run, RunStore

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Mapping
 from typing import Literal, NamedTuple
 
-from sloth.analytics.usage_history import NodeHistory
+from sloth.analytics.parse_usage_history import NodeHistory
 
 Source = Literal["metrics", "machines", "requests"]
 STEP, SPAN = 4.0, 1800.0  # seconds

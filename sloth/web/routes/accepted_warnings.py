@@ -9,8 +9,8 @@ from pydantic import BaseModel, Field
 
 from sloth.web.accepted_warnings import accept_warning, require_accept_permission, withdraw
 from sloth.web.failures import Refusal
-from sloth.web.overview.concern import identify_concern
 from sloth.web.overview.data_sources import SourcesDep
+from sloth.web.overview.problem_and_risk_types import identify_concern
 from sloth.web.overview.summary import build_overview
 from sloth.web.route_dependencies import ScopeDep
 from sloth.web.routes.security_scan import get_scan, identify_finding

@@ -14,9 +14,9 @@ from pydantic import BaseModel, Field
 
 from sloth.errors import ConnectError
 from sloth.fleet.plans.actions import ACTIONS, read_selected_objects
+from sloth.fleet.plans.allowed_operations import read_request
 from sloth.fleet.plans.approve import approve, consume_operation_plan
-from sloth.fleet.plans.nodes import BY_API
-from sloth.fleet.plans.operations import read_request
+from sloth.fleet.plans.plan_node_maintenance import BY_API
 from sloth.fleet.plans.planned_change import refuse_change
 from sloth.fleet.plans.pod_actions import name_debug_container
 from sloth.fleet.plans.propose import find_plan
@@ -24,9 +24,9 @@ from sloth.kube import EVERYWHERE
 from sloth.kube.audit.auditor import person
 from sloth.model.change import ActOnObjects, Mend, ObjectName, RunOperation
 from sloth.web.action_buttons import ButtonPlan, list_buttons, plan_button_action
-from sloth.web.objects.target import Kind, WarningClientDep
+from sloth.web.objects.resolve_requested_object import Kind, WarningClientDep
 from sloth.web.route_dependencies import ScopeDep, ServerDep
-from sloth.web.routes.proposals import Approved, Digest
+from sloth.web.routes.review_assistant_plans import Approved, Digest
 from sloth.web.routes.runs import LauncherDep
 
 router = APIRouter(prefix="/clusters/{cluster}/actions", tags=["changes"])

@@ -10,11 +10,11 @@ from typing import Annotated
 
 from fastapi import APIRouter, Depends, Path, Query
 
-from sloth.analytics.cost import Grouping
+from sloth.analytics.split_node_cost_among_pods import Grouping
+from sloth.assistant.insights.build_requested_report import Question, build_report
 from sloth.assistant.insights.cluster_data import Evidence, UsageHistory, read_node_history
 from sloth.assistant.insights.cost import CostReport, report_cost
 from sloth.assistant.insights.findings import Report, plan_fix_for_finding
-from sloth.assistant.insights.report_requests import Question, build_report
 from sloth.fleet.plans.plan import Plan
 from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.data_sources import SourcesDep

@@ -14,7 +14,8 @@ from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
 from sloth.kube.workloads.object_health import is_sick
 from sloth.web.failures import Refusal
-from sloth.web.objects.application import (
+from sloth.web.find_permitted_namespaces import list_own_namespaces
+from sloth.web.objects.describe_application import (
     ObjectsByKind,
     RunningApplication,
     WholeApplication,
@@ -29,7 +30,6 @@ from sloth.web.overview.application_health import read_verdicts
 from sloth.web.overview.data_sources import Sources, SourcesDep
 from sloth.web.overview.published_addresses import Address
 from sloth.web.route_dependencies import Page, PagingDep, ScopeDep
-from sloth.web.user_namespaces import list_own_namespaces
 
 router = APIRouter(prefix="/clusters/{cluster}/applications", tags=["applications"])
 

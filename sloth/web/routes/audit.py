@@ -16,7 +16,7 @@ from fastapi import APIRouter, Depends, FastAPI, Query, Request
 from pydantic import BaseModel, Field, ValidationError
 
 from sloth.files.atomic_write import explain_read_errors
-from sloth.files.paths import data_dir
+from sloth.files.data_and_cache_directories import data_dir
 from sloth.kube.audit.reading import is_about, is_by, name_action, read_newest, verify
 from sloth.web import permissions
 from sloth.web.route_dependencies import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep

@@ -16,11 +16,11 @@ from sloth.errors import SlothError
 from sloth.fleet import ClusterInfo, ClusterManager, NodeHealth, pasted_connection
 from sloth.fleet.cluster_sources import Source
 from sloth.kube import Connection
-from sloth.model.options import Options
-from sloth.runtime.spec import state_of
+from sloth.model.common_command_options import Options
+from sloth.runtime.load_spec_and_state import state_of
 from sloth.web import permissions
 from sloth.web.background_checks import PendingChecks
-from sloth.web.callers import Caller
+from sloth.web.caller_and_session_types import Caller
 from sloth.web.failures import Problem, Refusal, serialize_error
 from sloth.web.route_dependencies import CallerDep, ClusterDep, Page, PagingDep, ServerDep
 

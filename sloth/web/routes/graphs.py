@@ -8,7 +8,7 @@ from fastapi import APIRouter, Query
 
 from sloth.web.graphs.model import Graphs, Span
 from sloth.web.graphs.resource_graphs import graph_cluster, graph_object
-from sloth.web.objects.target import TargetDep
+from sloth.web.objects.resolve_requested_object import TargetDep
 from sloth.web.overview.data_sources import SourcesDep
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["overview"])

@@ -12,16 +12,16 @@ from fastapi import APIRouter, Path, Query
 from fastapi.responses import PlainTextResponse
 from pydantic import BaseModel
 
-from sloth.addon_manager.helm_storage import parse_manifest_objects
-from sloth.files.yaml_writer import format_editable_yaml
-from sloth.fleet.helm.releases import HelmRevision, list_releases, mask_values, read_history, read_revision
+from sloth.addon_manager.decode_helm_release_secrets import parse_manifest_objects
+from sloth.files.go_safe_yaml_writer import format_editable_yaml
+from sloth.fleet.helm.read_releases import HelmRevision, list_releases, mask_values, read_history, read_revision
 from sloth.fleet.helm.rollback import Rollback
 from sloth.kube import EVERYWHERE
-from sloth.kube.applying.plan import build_inventory_entry
-from sloth.kube.applying.redact_secrets import HIDDEN
+from sloth.kube.applying.extract_and_encrypt_secrets import HIDDEN
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.web.plans import Plan
 from sloth.web.route_dependencies import ClientDep, Page, PagingDep
-from sloth.web.routes.changes import PlannerDep
+from sloth.web.routes.apply_edit_undo import PlannerDep
 
 router = APIRouter(prefix="/clusters/{cluster}/helm", tags=["objects"])
 Name = Annotated[str, Path(pattern=r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$", max_length=63)]

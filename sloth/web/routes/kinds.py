@@ -9,14 +9,14 @@ from typing import Annotated
 from fastapi import APIRouter, FastAPI, Query
 from pydantic import BaseModel, Field
 
-from sloth.fleet.scope import open_scope
+from sloth.fleet.request_scope import open_scope
 from sloth.kube import EVERYWHERE, ApiError
 from sloth.kube.resource import select_preferred_versions
-from sloth.web.operators import Definition, Operator, find_operators, summarize_crd
+from sloth.web.find_crd_controllers import Definition, Operator, find_operators, summarize_crd
+from sloth.web.find_permitted_namespaces import list_own_namespaces
 from sloth.web.route_dependencies import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.tables.informer_hub import InformerHub
 from sloth.web.tables.pod_usage import NAMESPACES, PodUsage, read_pod_usage
-from sloth.web.user_namespaces import list_own_namespaces
+from sloth.web.tables.share_informers_between_tabs import InformerHub
 
 
 @asynccontextmanager

@@ -10,13 +10,13 @@ from typing import Any
 import msgspec
 from fastapi import APIRouter, WebSocket, WebSocketDisconnect
 
-from sloth.files.msgspec_types import prepare
-from sloth.web.callers import Caller
+from sloth.files.msgspec_thread_safety import prepare
+from sloth.web.caller_and_session_types import Caller
 from sloth.web.failures import Refusal, serialize_error
-from sloth.web.feed import FeedRequest
 from sloth.web.feeds import FEEDS
+from sloth.web.live_feed_types import FeedRequest
 from sloth.web.route_dependencies import CallerDep, ServerDep, limit_rate
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 MAX_FEEDS = 32
 _INVALID_MESSAGE = 1007  # RFC 6455, section 7.4.1

@@ -16,8 +16,8 @@ from sloth.web.failures import Refusal
 from sloth.web.route_dependencies import CallerDep, ServerDep
 from sloth.web.routes.runs import LauncherDep, UserDep
 from sloth.web.runs import new_cluster_form
-from sloth.web.runs.new_spec import check_spec, choose_spec_path
 from sloth.web.runs.store import Run
+from sloth.web.runs.validate_and_save_new_spec import check_spec, choose_spec_path
 
 router = APIRouter(tags=["specs"], prefix="/specs")
 

@@ -15,19 +15,19 @@ from pydantic import AwareDatetime, BaseModel
 from starlette.background import BackgroundTask
 
 from sloth.errors import SlothError
-from sloth.fleet.scope import open_scope
+from sloth.fleet.request_scope import open_scope
 from sloth.kube.describing.describe_object import add_facts
 from sloth.kube.describing.description_blocks import Block, Text
 from sloth.kube.describing.related_objects import read_related_objects
 from sloth.kube.wire import Object
-from sloth.web.objects.application import WholeApplication, read_workload_application
+from sloth.web.objects.describe_application import WholeApplication, read_workload_application
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.objects.events import list_events
 from sloth.web.objects.logs import Line, LogQuery, LogReader
 from sloth.web.objects.pod_totals import Totals, compute_pod_totals
 from sloth.web.objects.related_objects import Family, find_related_objects
+from sloth.web.objects.resolve_requested_object import TargetDep
 from sloth.web.objects.summary import Summary, summarize_object
-from sloth.web.objects.target import TargetDep
 from sloth.web.overview.data_sources import SourcesDep
 from sloth.web.route_dependencies import Page, PagingDep
 

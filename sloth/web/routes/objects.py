@@ -10,18 +10,18 @@ from fastapi import APIRouter, Query, Request, Response
 from fastapi.responses import PlainTextResponse
 from pydantic import BaseModel, Field
 
-from sloth.files.yaml_nodes import Budget, Mark, TooLarge
-from sloth.files.yaml_writer import format_editable_yaml
-from sloth.fleet.changes.manifests import check_path_segments, read_manifest, strip_managed_fields
-from sloth.kube.api import PATCHES, PatchKind, Propagation, Select
-from sloth.kube.applying.redact_secrets import mask_secret_values
+from sloth.files.compose_limited_yaml import Budget, Mark, TooLarge
+from sloth.files.go_safe_yaml_writer import format_editable_yaml
+from sloth.fleet.changes.parse_manifests import check_path_segments, read_manifest, strip_managed_fields
+from sloth.kube.applying.extract_and_encrypt_secrets import mask_secret_values
 from sloth.kube.losses import Loss, find_losses
-from sloth.kube.losses.scaling import simulate_scaling
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.losses.read_replica_counts import simulate_scaling
+from sloth.kube.selectors_patches_and_pages import PATCHES, PatchKind, Propagation, Select
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import JSON, Object, dumps
 from sloth.web.failures import Refusal
 from sloth.web.objects.loss_warnings import warn_of_losses
-from sloth.web.objects.target import MANIFEST_BODY, DryRun, Kind, Namespace, TargetDep, WarningClientDep
+from sloth.web.objects.resolve_requested_object import MANIFEST_BODY, DryRun, Kind, Namespace, TargetDep, WarningClientDep
 from sloth.web.route_dependencies import Page, PagingDep
 
 router = APIRouter(prefix="/clusters/{cluster}/objects/{kind}", tags=["objects"])

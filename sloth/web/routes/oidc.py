@@ -20,10 +20,10 @@ from sloth.errors import SlothError
 from sloth.web.failures import Refusal
 from sloth.web.route_dependencies import ServerDep
 from sloth.web.routes.session import limit_login_attempts, set_session_cookie
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 if TYPE_CHECKING:
-    from sloth.web.login.oidc_provider import Provider
+    from sloth.web.login.oidc_client import Provider
 
 CALLBACK = "/api/oidc/callback"
 _LOGIN_TIMEOUT = 900  # seconds for a log-in at the provider
@@ -76,7 +76,7 @@ def finish_oidc(
 ) -> RedirectResponse:
     """Complete an OpenID Connect login. Register this path as the redirect URI at the identity provider."""
     provider = _get_provider(server)
-    from sloth.web.login.oidc_provider import LoginAttempt
+    from sloth.web.login.oidc_client import LoginAttempt
 
     try:
         limit_login_attempts(request)

@@ -9,14 +9,14 @@ from typing import Annotated
 
 from fastapi import APIRouter, FastAPI, Query
 
-from sloth.fleet.timeline import Change
-from sloth.health.probe import Probe
+from sloth.fleet.change_timeline import Change
+from sloth.health.machine_readable_result import Probe
 from sloth.web.overview.application_health import add_cluster_to_hints
+from sloth.web.overview.cpu_memory_usage import Usage, describe_usage, sample_usage
 from sloth.web.overview.data_sources import Caches, SourcesDep
 from sloth.web.overview.nodes import Mesh, NodeRow, list_node_rows
 from sloth.web.overview.summary import Overview, build_overview
 from sloth.web.overview.timeline import list_changes
-from sloth.web.overview.usage import Usage, describe_usage, sample_usage
 from sloth.web.route_dependencies import Page, PagingDep
 
 _Namespace = Annotated[

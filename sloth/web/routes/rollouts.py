@@ -8,13 +8,13 @@ from fastapi import APIRouter, Query, Response
 from pydantic import BaseModel, Field
 
 from sloth.errors import UsageError
-from sloth.fleet.changes.fields import FieldChange, list_field_changes
+from sloth.fleet.changes.list_changed_fields import FieldChange, list_field_changes
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.rollout_status import Progress, progress
-from sloth.kube.workloads.view import images, part
+from sloth.kube.workloads.typed_view_base import images, part
 from sloth.web.objects.loss_warnings import warn_of_losses
-from sloth.web.objects.target import DryRun, TargetDep
+from sloth.web.objects.resolve_requested_object import DryRun, TargetDep
 from sloth.web.route_dependencies import Page, PagingDep
 
 router = APIRouter(prefix="/clusters/{cluster}/objects/{kind}/{name}/rollout", tags=["rollouts"])

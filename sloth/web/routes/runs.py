@@ -10,22 +10,22 @@ from typing import Annotated
 from fastapi import APIRouter, Depends, FastAPI, Request
 from pydantic import BaseModel, Field
 
-from sloth.fleet.plans import operations
-from sloth.fleet.plans.applications import require_operation_permission
-from sloth.fleet.scope import open_scope
+from sloth.fleet.plans import allowed_operations
+from sloth.fleet.plans.widen_fix_to_application import require_operation_permission
+from sloth.fleet.request_scope import open_scope
 from sloth.kube.audit.auditor import person
-from sloth.model.event import Event
-from sloth.web.callers import Caller
+from sloth.model.progress_event_types import Event
+from sloth.web.caller_and_session_types import Caller
 from sloth.web.route_dependencies import CallerDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.runs.access import RunDetail, authorize, open_run, read_run_detail, require_record
+from sloth.web.runs.authorize_and_read_run import RunDetail, authorize, open_run, read_run_detail, require_record
 from sloth.web.runs.continuation import choose_continuation, describe_repetition
 from sloth.web.runs.demo_launcher import DemoLauncher
 from sloth.web.runs.launcher import Launcher, get_question_request
 from sloth.web.runs.progress_board import parse_event_line
-from sloth.web.runs.requests import RunRequest, get_required_permission, parse_request
+from sloth.web.runs.request_body_models import RunRequest, get_required_permission, parse_request
 from sloth.web.runs.run_files import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 
 @asynccontextmanager
@@ -54,7 +54,7 @@ RunDep = Annotated[tuple[RunFolder, Start], Depends(_open_run)]
 UserDep = Annotated[str, Depends(_get_user_name)]  # as the audit log names them
 
 
-async def _authorize_request(server: Server, caller: Caller, cluster: str, request: operations.Request) -> None:
+async def _authorize_request(server: Server, caller: Caller, cluster: str, request: allowed_operations.Request) -> None:
     await authorize(server, caller, cluster, "create", get_required_permission(request))
     if (request.operation.on_application or request.operation.right == "addons") and not caller.actor.is_owner:
         async with open_scope(server.clusters, cluster, caller.actor) as scope:

@@ -7,11 +7,11 @@ from dataclasses import dataclass, replace
 
 from fastapi import APIRouter
 
-from sloth.assistant.scan import fetch_node_scan, run_security_scan
+from sloth.assistant.run_security_scan import fetch_node_scan, run_security_scan
 from sloth.errors import SlothError
 from sloth.kube import AsyncClient
-from sloth.security.default_findings import SYSTEM_PODS, is_default_finding, list_added_privileged_pods
-from sloth.security.finding import NodeScan, ScanFinding, ScanReport, abbreviate_names
+from sloth.security.finding_types import NodeScan, ScanFinding, ScanReport, abbreviate_names
+from sloth.security.findings_of_new_clusters import SYSTEM_PODS, is_default_finding, list_added_privileged_pods
 from sloth.web.accepted_warnings import AcceptableWarning, Acceptance, identify_warning
 from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.data_sources import URGENT_PROBE_AGE, SourcesDep

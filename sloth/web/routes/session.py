@@ -14,10 +14,10 @@ from starlette.concurrency import run_in_threadpool
 
 from sloth import __version__
 from sloth.web.failures import Refusal
-from sloth.web.login.logins import SESSION_LIFETIME
+from sloth.web.login.identify_caller import SESSION_LIFETIME
 from sloth.web.login.users import LONGEST_PASSWORD
 from sloth.web.route_dependencies import CallerDep, ServerDep, limit_rate
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 ATTEMPTS_OF_ADDRESS, ATTEMPTS_OF_NAME = "60/minute", "10/5 minutes"
 _DEVICE_LIFETIME = 365 * 86400  # seconds

@@ -12,7 +12,7 @@ from sloth.fleet.spec_source import choose_spec_source
 from sloth.web.read_only import build_read_only_error
 from sloth.web.route_dependencies import CallerDep, ClusterDep, ServerDep
 from sloth.web.routes.runs import LauncherDep, UserDep
-from sloth.web.runs.access import authorize, require_record
+from sloth.web.runs.authorize_and_read_run import authorize, require_record
 from sloth.web.runs.store import Run
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from fastapi import APIRouter
 from pydantic import BaseModel, Field
 
-from sloth.web.callers import Caller
+from sloth.web.caller_and_session_types import Caller
 from sloth.web.failures import Refusal
-from sloth.web.login.tokens import DEFAULT_LIFETIME, LONGEST_LABEL, LONGEST_LIFETIME, NewToken, Token
+from sloth.web.login.api_tokens import DEFAULT_LIFETIME, LONGEST_LABEL, LONGEST_LIFETIME, NewToken, Token
 from sloth.web.route_dependencies import CallerDep, Page, PagingDep, ServerDep
 
 router = APIRouter(tags=["session"])

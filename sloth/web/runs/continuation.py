@@ -7,23 +7,23 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from sloth.errors import SlothError
-from sloth.fleet.plans.nodes import describe_maintenance
-from sloth.fleet.plans.operations import Request
+from sloth.fleet.plans.allowed_operations import Request
+from sloth.fleet.plans.operation_spec_edits import list_machine_keys, open_spec_source
+from sloth.fleet.plans.plan_node_maintenance import describe_maintenance
 from sloth.fleet.plans.propose import sanitize_line
-from sloth.fleet.plans.spec_edits import list_machine_keys, open_spec_source
 from sloth.fleet.plans.store import PlanStore, StoredPlan
-from sloth.fleet.scope import open_scope
+from sloth.fleet.request_scope import open_scope
 from sloth.fleet.spec_source import Source, list_addons
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.model.versions import parse_version_numbers
-from sloth.runtime.spec import data_root, peek_record
-from sloth.web.callers import Caller
+from sloth.model.common_command_options import Options
+from sloth.model.kubernetes_version_rules import parse_version_numbers
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.load_spec_and_state import data_root, peek_record
+from sloth.web.caller_and_session_types import Caller
 from sloth.web.failures import Refusal
-from sloth.web.runs.requests import parse_request
+from sloth.web.runs.request_body_models import parse_request
 from sloth.web.runs.run_files import Start
 from sloth.web.runs.store import Run, RunStore
-from sloth.web.server import Server
+from sloth.web.shared_server_state import Server
 
 
 @dataclass(frozen=True)

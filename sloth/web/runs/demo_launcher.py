@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 
 from sloth.fleet import ClusterManager
-from sloth.fleet.plans.operations import Request
+from sloth.fleet.plans.allowed_operations import Request
 from sloth.fleet.spec_source import Source
 from sloth.kube import wire
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.web.failures import Refusal
 from sloth.web.runs.launcher import Launcher
 

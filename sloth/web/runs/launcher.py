@@ -17,31 +17,31 @@ from textwrap import shorten
 
 from msgspec.structs import replace
 
-from sloth.cluster.spec_file import DRAFT
+from sloth.cluster.write_spec_and_read_drafts import DRAFT
 from sloth.errors import StateError, UsageError
 from sloth.files.atomic_write import create_file, explain_write_errors
-from sloth.fleet.plans import commands
-from sloth.fleet.plans.operations import LOSS_CODES, Request
+from sloth.fleet.plans import run_sloth_subprocess
+from sloth.fleet.plans.allowed_operations import LOSS_CODES, Request
+from sloth.fleet.plans.operation_spec_edits import compute_pool_count, list_machine_keys, open_spec_source, plan_spec_edit
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.planned_change import Command
-from sloth.fleet.plans.shown_losses import list_shown_losses
+from sloth.fleet.plans.previewed_data_losses import list_shown_losses
 from sloth.fleet.plans.spec_editor import FileText, prepare_edit
-from sloth.fleet.plans.spec_edits import compute_pool_count, list_machine_keys, open_spec_source, plan_spec_edit
 from sloth.fleet.plans.store import Origin, PlanStore, StoredPlan
-from sloth.fleet.preview import REPETITION
 from sloth.fleet.spec_source import Source, list_unapplied_edits, render_overlay, write_spec_edit
-from sloth.model.flags import allows_data_loss
-from sloth.model.options import Options
-from sloth.model.user import digest_question
-from sloth.runtime.spec import data_root
+from sloth.fleet.unified_plan_view import REPETITION
+from sloth.model.common_command_options import Options
+from sloth.model.shared_cli_flag_names import allows_data_loss
+from sloth.model.user_interaction import digest_question
+from sloth.runtime.load_spec_and_state import data_root
 from sloth.runtime.spec_location import SpecLocation, remember_spec_location
 from sloth.web.failures import Refusal
 from sloth.web.runs.audit import log_run_start, log_run_stop
-from sloth.web.runs.edited_spec import load_edit, refuse_if_managed_by_git, save_edit
-from sloth.web.runs.new_spec import check_spec, choose_spec_path, create_spec_file
-from sloth.web.runs.requests import parse_request
+from sloth.web.runs.request_body_models import parse_request
 from sloth.web.runs.run_files import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run
+from sloth.web.runs.store_pending_spec_edit import load_edit, refuse_if_managed_by_git, save_edit
+from sloth.web.runs.validate_and_save_new_spec import check_spec, choose_spec_path, create_spec_file
 
 MAX_RUNNING = 8
 _UP = parse_request({"verb": "up"})
@@ -177,7 +177,7 @@ class Launcher:
         return describe_run(folder, start)
 
     def _choose_program(self) -> tuple[str, ...]:
-        return commands.PROGRAM
+        return run_sloth_subprocess.PROGRAM
 
     def _choose_source(self, cluster: str, request: Request) -> Source:
         return open_spec_source(self._options, cluster, request.operation.spec)
@@ -241,9 +241,9 @@ class Launcher:
         selection = [f"--file={name}" for name in spec_location.files] if spec_location else [f"--cluster={start.cluster}"]
         command = [
             *self._choose_program(),
-            *commands.insert_options(start.words, [*selection, "--log-format=json", "--output=json"]),
+            *run_sloth_subprocess.insert_options(start.words, [*selection, "--log-format=json", "--output=json"]),
         ]
-        environment = commands.build_environment(self._options, start.by, start.confirmed, start.shown_losses)
+        environment = run_sloth_subprocess.build_environment(self._options, start.by, start.confirmed, start.shown_losses)
         if start.edited_spec:
             environment[DRAFT] = str(folder.draft.absolute())
         with ExitStack() as stack:

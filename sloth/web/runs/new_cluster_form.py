@@ -13,14 +13,19 @@ from sloth import registry
 from sloth.addon_manager.definition import catalogue
 from sloth.config.schema_assembly import DEFAULT_PROVIDER
 from sloth.config.starter_specs import Answers, describe_provider, render_spec_from_answers
-from sloth.contracts.cloud import Cloud
-from sloth.contracts.cloud_spec import words
-from sloth.contracts.managed import Managed
+from sloth.contracts.cloud_plugin_base import Cloud
+from sloth.contracts.managed_service_plugin_base import Managed
+from sloth.contracts.read_and_check_cloud_settings import words
 from sloth.errors import ConfigError
 from sloth.files.yaml_edit import YamlEditor
-from sloth.managed.first_spec import describe_fee_and_support, example_pool_fields, list_managed_services, render_managed_spec
+from sloth.managed.generate_initial_spec import (
+    describe_fee_and_support,
+    example_pool_fields,
+    list_managed_services,
+    render_managed_spec,
+)
 from sloth.web.failures import Refusal
-from sloth.web.runs.new_spec import check_spec
+from sloth.web.runs.validate_and_save_new_spec import check_spec
 
 Word = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9][-A-Za-z0-9_.]*$", max_length=63)]
 
@@ -142,7 +147,11 @@ def _describe_managed_service(service: Managed) -> ServiceChoice:
 
 
 def read_prices(provider: str, location: str, size: str) -> Prices:
-    from sloth.runtime.price_list import fetch_monthly_price, fits_control_plane, price_list  # the phases are slow to import
+    from sloth.runtime.fetch_cloud_prices import (
+        fetch_monthly_price,
+        fits_control_plane,
+        price_list,
+    )  # the phases are slow to import
 
     cloud = _find_cloud(provider)
     listed = price_list(cloud)

@@ -9,9 +9,9 @@ from typing import Any
 
 import msgspec
 
-from sloth.files.msgspec_types import prepare
-from sloth.model.event import Event
-from sloth.terminal.progress import Phase, Progress
+from sloth.files.msgspec_thread_safety import prepare
+from sloth.model.progress_event_types import Event
+from sloth.terminal.progress_model import Phase, Progress
 
 _KEPT_NOTES = 50
 

@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 
 from sloth.files.atomic_write import replace_file
-from sloth.files.msgspec_types import prepare
+from sloth.files.msgspec_thread_safety import prepare
 
 CONFIRMATION_CODES = ("usage/no-terminal", "volumes/would-be-lost", "addons/data-loss")
 _MOST_BYTES = 1 << 20  # of lines at a time

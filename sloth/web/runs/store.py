@@ -17,8 +17,8 @@ import msgspec
 from pydantic import BaseModel, Field
 
 from sloth.errors import InternalError, Interrupted, SlothError
-from sloth.files.folders import private
-from sloth.fleet.plans.operations import OPERATIONS
+from sloth.files.directory_helpers import private
+from sloth.fleet.plans.allowed_operations import OPERATIONS
 from sloth.web.failures import Problem, Refusal
 from sloth.web.runs.run_files import CONFIRMATION_CODES, End, RunFolder, Start
 

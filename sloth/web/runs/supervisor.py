@@ -11,7 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from sloth.files.paths import data_dir
+from sloth.files.data_and_cache_directories import data_dir
 from sloth.web.runs.audit import log_run_end
 from sloth.web.runs.run_files import RunFolder
 

@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 import msgspec
 
-from sloth.fleet.permitted_lists import find_own_namespaces
+from sloth.fleet.list_permitted_objects import find_own_namespaces
 from sloth.kube import EVERYWHERE, AsyncClient, Resource
-from sloth.kube.api import EVERY
+from sloth.kube.selectors_patches_and_pages import EVERY
 from sloth.kube.tasks import together
 from sloth.kube.wire import METADATA, Request, loads, ok
-from sloth.kube.workloads.permissions import Permission
+from sloth.kube.workloads.parse_user_permissions import Permission
 from sloth.web import short_watches
 from sloth.web.failures import Refusal
 

@@ -12,14 +12,14 @@ from typing import Any
 
 from sloth.errors import SlothError
 from sloth.kube import ApiError, AsyncClient, Resource
-from sloth.kube.api import PAGE, Select, parse_list_page
+from sloth.kube.selectors_patches_and_pages import PAGE, Select, parse_list_page
 from sloth.kube.watch import Watch
 from sloth.kube.wire import Object, Request, loads, ok
+from sloth.kube.workloads.find_pod_workload import WORKLOADS, find_workload, format_key
 from sloth.kube.workloads.object_health import RESTARTING, summarize_state
-from sloth.kube.workloads.owners import WORKLOADS, find_workload, format_key
 from sloth.web import short_watches
 from sloth.web.failures import Refusal, serialize_error
-from sloth.web.tables.layout import Column, Layout, Row, is_restarting, mark_restarting
+from sloth.web.tables.convert_objects_to_rows import Column, Layout, Row, is_restarting, mark_restarting
 
 MAX_ROWS = 200_000
 FRAME_ROWS = 5000

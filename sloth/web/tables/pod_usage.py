@@ -12,7 +12,7 @@ from pydantic import BaseModel, Field
 
 from sloth.kube import ApiError, AsyncClient, Resource
 from sloth.kube.wire import Object
-from sloth.kube.workloads.usage import pod_usage
+from sloth.kube.workloads.cpu_memory_usage_tables import pod_usage
 
 NAMESPACES = r"^([-a-z0-9]{1,63}(,[-a-z0-9]{1,63}){0,7})?$"
 """The pattern of up to eight namespaces with commas between them."""

@@ -4,7 +4,7 @@ import json
 import secrets
 
 from sloth.addon_manager.definition import TEMPLATES, read_template
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from tests.applications.kube.rollouts import RolloutRunner
 
 BUNDLED = [read_template(name) for name in TEMPLATES]  # cached now: the toy catalogue lacks them

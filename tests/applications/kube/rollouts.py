@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from sloth.addon_manager.render import LABEL, parse_image_repository
+from sloth.addon_manager.render_manifest_templates import LABEL, parse_image_repository
 from sloth.kube import ApiError
 from tests.kube.addons.jobs import JobRunner, _status
 

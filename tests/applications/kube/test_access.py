@@ -8,18 +8,18 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.applications.application import Application
-from sloth.applications.credentials import issue_token
-from sloth.applications.deploy_journal import read_journal
-from sloth.cli.app.credentials import _list_control_plane_hosts
+from sloth.applications.deploy_lock_and_history_store import read_journal
+from sloth.applications.issue_and_revoke_access_tokens import issue_token
+from sloth.cli.app.grant_and_revoke_kubeconfig import _list_control_plane_hosts
 from sloth.cli.main import app as command
 from sloth.cluster.plan_action import show_plan
-from sloth.contracts.state import hold_lock
+from sloth.contracts.state_backend_protocols import hold_lock
 from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.audit.reading import entries
 from sloth.kube.kubeconfig import Overrides, load
-from sloth.operations.addons.app_actions import roll_back_app
-from sloth.operations.addons.version_actions import show_history
+from sloth.operations.addons.app_deploy_and_rollback import roll_back_app
+from sloth.operations.addons.upgrade_and_rollback_actions import show_history
 from tests.applications.kube.test_deploys import deploy, read_images
 from tests.kube.addons.test_verbs import up
 
@@ -36,7 +36,7 @@ def sloth(*words, code=0):
 @pytest.fixture
 def kubeconfig(app, monkeypatch, tmp_path):
     """The credential of `ci`, as `sloth app grant` prints it."""
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda *_, **__: app.client.connection)
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda *_, **__: app.client.connection)
     monkeypatch.chdir(app.world.directory)
     path = tmp_path / "ci.kubeconfig"
     path.write_text(sloth("grant", "--user", "ci", "--state-dir", app.world.options.state_dir).stdout)
@@ -71,7 +71,7 @@ def test_credential_deploys_rolls_back_and_restarts_and_up_keeps_the_result(app,
 def test_yes_does_not_delete_files_that_no_volume_keeps(app, kubeconfig, monkeypatch, has_state):
     access = ("--yes", *(("--state-dir", app.world.options.state_dir) if has_state else ("--kubeconfig", kubeconfig)))
     is_written = {"/var/cache/nginx": True, "/var/logbook": False}
-    monkeypatch.setattr("sloth.applications.deploy_losses.find_unpersisted_volumes", lambda *_: is_written)
+    monkeypatch.setattr("sloth.applications.predict_downtime_and_data_loss.find_unpersisted_volumes", lambda *_: is_written)
     sloth("deploy", "shop:2", *access)
     is_written["/var/logbook"] = True
     for words in (("deploy", "shop:3", *access), ("rollback", *access), ("restart", *access[1:])):
@@ -188,8 +188,8 @@ def test_pipeline_deploys_although_its_audit_log_cannot_be_written(app, kubeconf
 
 def test_credential_uses_another_control_plane_node_while_the_first_is_off(app, monkeypatch, tmp_path):
     connection, off = app.client.connection, "127.0.0.2"  # the server listens only on 127.0.0.1
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda *_, **__: connection)
-    monkeypatch.setattr("sloth.cli.app.credentials._list_control_plane_hosts", lambda _: [off, "127.0.0.1"])
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda *_, **__: connection)
+    monkeypatch.setattr("sloth.cli.app.grant_and_revoke_kubeconfig._list_control_plane_hosts", lambda _: [off, "127.0.0.1"])
     monkeypatch.chdir(app.world.directory)
     text = sloth("grant", "--user", "ci", "--state-dir", app.world.options.state_dir).stdout
     path = tmp_path / "ci.kubeconfig"

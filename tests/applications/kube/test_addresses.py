@@ -5,14 +5,14 @@ import json
 
 import pytest
 
-from sloth.applications.network_policy import read_caller_namespaces, render_policy, with_callers
-from sloth.manifests.external_addon import ExternalAddons
+from sloth.applications.build_network_policies import read_caller_namespaces, render_policy, with_callers
+from sloth.manifests.addon_source_cache import ExternalAddons
 from sloth.model.spec import AddonSpec
 
 COVERS = (
-    "sloth/applications/service_references.py",
-    "sloth/manifests/service_references.py",
-    "sloth/applications/network_policy.py",
+    "sloth/applications/find_cross_namespace_calls.py",
+    "sloth/manifests/find_referenced_services.py",
+    "sloth/applications/build_network_policies.py",
 )
 POLICY = render_policy("redis", "shop", {"app": "redis"}, [], value="allowFrom")
 URL = "redis://:password@redis.shop:6379"

@@ -9,7 +9,7 @@ from sloth.files.env_file import read_secret_file
 from tests.applications.kube.containers import render_containers, start
 from tests.tools import conda
 
-COVERS = ("sloth/files/env_file.py", "sloth/files/interpolation.py", "sloth/applications")
+COVERS = ("sloth/files/env_file.py", "sloth/files/expand_dollar_variables.py", "sloth/applications")
 
 PLAIN = ["a", "b7", "-", "--x", "=", "/", ":", "é", " ", ".", "@"]
 ODD = [*"$'\"\\#{}()*~`&;|<>\t", "$$", "\\\\", "\\n", "\\0101", "\\'", '\\"', " #", "\n", "\n  ", "\n-", "$1", "$(x)", "\xa0"]

@@ -13,11 +13,11 @@ import pytest
 
 from sloth.addon_manager.definition import load_addon
 from sloth.addon_manager.garage_rpc_secret import with_rpc_secret
+from sloth.applications.find_workloads_and_pods import find_web_deployment, get_container
 from sloth.applications.garage_bucket import GarageBucket, list_bucket_notes, render_egress_policy
-from sloth.applications.pods import find_web_deployment, get_container
 from sloth.applications.render import render_entry
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.build_from_source.conda import fetch_program
+from sloth.artifacts.build_from_source.fetch_conda_program import fetch_program
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
@@ -28,9 +28,9 @@ from tests.garage_cluster import await_members, create_members, render_garage, s
 
 COVERS = (
     "addons/garage",
-    "sloth/applications/bucket.py",
+    "sloth/applications/s3_bucket_settings.py",
     "sloth/applications/garage_bucket.py",
-    "sloth/artifacts/build_from_source/conda.py",
+    "sloth/artifacts/build_from_source/fetch_conda_program.py",
     "sloth/addon_manager/garage_rpc_secret.py",
     "sloth/config/rules/app_bucket.py",
 )

@@ -8,19 +8,23 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.addon_manager.source import AppSecrets
-from sloth.applications.network_policy import list_allowed_namespaces
+from sloth.addon_manager.manifest_source_protocols import AppSecrets
+from sloth.applications.build_network_policies import list_allowed_namespaces
 from sloth.cluster.plan_action import show_plan
-from sloth.manifests.service_references import read_entry_calls
+from sloth.manifests.find_referenced_services import read_entry_calls
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import apply_addons, remove_addon, show_addon
-from sloth.operations.addons.app_actions import deploy_app, roll_back_app
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app, roll_back_app
 from tests.applications.kube.application import App
 from tests.applications.kube.rollouts import RolloutRunner
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/isolation.py", "sloth/phases/caller_network_policies.py", "sloth/manifests/service_references.py")
+COVERS = (
+    "sloth/applications/complete_network_policies.py",
+    "sloth/phases/allow_calls_between_addons.py",
+    "sloth/manifests/find_referenced_services.py",
+)
 
 
 @pytest.fixture
@@ -133,7 +137,9 @@ def test_a_deploy_does_not_begin_the_isolation(real_world, admin, names, monkeyp
     real_world.addons(json.dumps([entry(shop)]))
     with monkeypatch.context() as release:  # 0.5.0 stored the same spec, and did not isolate it
         release.setattr("sloth.applications.render._AppRenderer._render_context", lambda _: {})
-        release.setattr("sloth.applications.isolation.Isolation.with_policies", lambda _, objects: without_policies(objects))
+        release.setattr(
+            "sloth.applications.complete_network_policies.Isolation.with_policies", lambda _, objects: without_policies(objects)
+        )
         up(real_world)
     real_world.addons(json.dumps([entry(shop, env={"EDIT": "1"})]))
     deploy_app(real_world.options, shop, "shop:2", yes=True, lose_volumes=False)

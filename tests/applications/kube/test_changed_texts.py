@@ -9,7 +9,7 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.cli.app.one_off_job import _render_job
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import SlothError
 from sloth.kube import Client
 from sloth.operations.addons.actions import plan_addons
@@ -17,7 +17,7 @@ from tests.applications.kube.containers import start
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/unintended_changes.py", "sloth/applications/variable_resolution.py")
+COVERS = ("sloth/applications/detect_unintended_env_changes.py", "sloth/applications/variable_resolution.py")
 
 
 def write_texts(app, dollar, backslashes):

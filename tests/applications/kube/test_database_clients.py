@@ -2,11 +2,11 @@
 
 import pytest
 
-from sloth.applications.database_clients import restart_clients
+from sloth.applications.restart_database_clients import restart_clients
 from sloth.cluster.plan_action import show_plan
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/database_clients.py",)
+COVERS = ("sloth/applications/restart_database_clients.py",)
 
 
 def list_restarted(app):

@@ -8,12 +8,12 @@ from sloth.applications.postgres import choose_image
 from sloth.cluster.plan_action import show_plan
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.operations.addons.app_actions import deploy_app
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app
 from sloth.operations.outdated import actions
-from sloth.runtime.clusters import Fleet
+from sloth.runtime.list_and_connect_clusters import Fleet
 from tests.applications.kube.rollouts import read_image
 
-COVERS = ("sloth/applications/database_image.py", "sloth/operations/outdated/databases.py")
+COVERS = ("sloth/applications/pin_database_image_digest.py", "sloth/operations/outdated/find_postgres_versions.py")
 pytestmark = pytest.mark.kube
 ONE, TWO = (f"sha256:{digit * 64}" for digit in "12")
 DEFAULT, FIRST = choose_image({}), choose_image({"version": "18.1"})

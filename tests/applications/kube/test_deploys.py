@@ -6,23 +6,23 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.applications.deployed_revision_configmap import render_marker
 from sloth.applications.image_pull import Build
 from sloth.applications.postgres import render_database
-from sloth.applications.revision_marker import render_marker
-from sloth.applications.stop_workloads import stop_pods
+from sloth.applications.stop_unshared_volume_users import stop_pods
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
-from sloth.health.applications.rules import check_last_deploy
+from sloth.health.applications.site_and_deploy_checks import check_last_deploy
 from sloth.health.unfinished_operations import describe_pending_change
-from sloth.model.user import User
+from sloth.model.user_interaction import User
 from sloth.operations.addons.actions import add_addons, plan_addons, remove_addon
-from sloth.operations.addons.app_actions import deploy_app, roll_back_app
-from sloth.runtime.destructive_commands import run_destructive
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app, roll_back_app
+from sloth.runtime.destructive_command_dry_run import run_destructive
 from tests.applications.kube.application import VALUES
 from tests.kube.addons.test_verbs import up
 
-COVERS = ("sloth/applications", "sloth/operations/addons/app_actions.py")
+COVERS = ("sloth/applications", "sloth/operations/addons/app_deploy_and_rollback.py")
 pytestmark = pytest.mark.kube
 ONE, TWO = (f"sha256:{digit * 64}" for digit in "12")
 STOP = "is down during the deploy"

@@ -2,15 +2,15 @@
 
 import pytest
 
-from sloth.applications.domain_ownership import POLICY
+from sloth.applications.enforce_domain_ownership import POLICY
 from sloth.cluster.plan_action import show_plan
 from sloth.operations.addons.actions import remove_addon
-from sloth.operations.tenants.objects import build_tenant_objects
-from sloth.operations.tenants.spec import load_tenant
+from sloth.operations.tenants.build_kubernetes_objects import build_tenant_objects
+from sloth.operations.tenants.load_tenant_spec import load_tenant
 from tests.kube.tenants.routes import expect, ingress
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/phases/addons/apply.py", "sloth/applications/domain_ownership.py")
+COVERS = ("sloth/phases/addons/apply.py", "sloth/applications/enforce_domain_ownership.py")
 OWNED = "another namespace owns"
 
 

@@ -6,30 +6,30 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from sloth.addon_manager.render import KEEP, build_reference_scope, render_addon_manifests
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.render_manifest_templates import KEEP, build_reference_scope, render_addon_manifests
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.applications.image_pull import Build
 from sloth.applications.render import render_entry
 from sloth.cli.main import app as command_line
 from sloth.config.default_addons import with_defaults
-from sloth.config.edit_addons import disable_addon, enable_addons
+from sloth.config.enable_and_disable_addons import disable_addon, enable_addons
 from sloth.config.load import load
 from sloth.errors import SlothError
 from sloth.files.env_file import read_secret_file
-from sloth.kube.applying.manifests import parse_manifests as read_manifests
+from sloth.kube.applying.parse_manifests import parse_manifests as read_manifests
 from sloth.operations.support.redact import learn_referenced_secrets, redact_text
-from sloth.runtime.git_files import find_sensitive_references
-from sloth.runtime.spec_references import list_references
-from sloth.runtime.state_sync.spec_effects import list_spec_effects
+from sloth.runtime.list_file_and_env_references import list_references
+from sloth.runtime.read_commit_files import find_sensitive_references
+from sloth.runtime.state_sync.list_spec_local_actions import list_spec_effects
 
 COVERS = (
-    "sloth/config/merge.py",
+    "sloth/config/merge_yaml_trees.py",
     "sloth/config/rules/app_values.py",
-    "sloth/runtime/spec_references.py",
-    "sloth/runtime/state_sync/spec_effects.py",
+    "sloth/runtime/list_file_and_env_references.py",
+    "sloth/runtime/state_sync/list_spec_local_actions.py",
     "sloth/files/env_file.py",
-    "sloth/runtime/git_files.py",
+    "sloth/runtime/read_commit_files.py",
 )
 
 SITE = {"port": 80, "domain": "shop.example.com"}

@@ -13,11 +13,11 @@ import pytest
 
 from sloth.applications import front_page_check
 from sloth.applications.application import Application
-from sloth.applications.deploy_journal import update_journal
+from sloth.applications.deploy_lock_and_history_store import update_journal
 from sloth.errors import ConnectError, SlothError
 from sloth.kube import ApiError, Client
-from sloth.kube.streams.port_protocol import Port
-from sloth.operations.addons.app_actions import deploy_app
+from sloth.kube.streams.port_forward_protocol import Port
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app
 from tests import tools
 from tests.applications.kube.rollouts import read_image
 

@@ -9,17 +9,17 @@ from functools import partial
 
 import pytest
 
-from sloth.applications.image_volumes import is_temporary, parse_volume_paths
-from sloth.applications.pods import get_container
-from sloth.applications.pull import _render_pull_job
+from sloth.applications.find_workloads_and_pods import get_container
+from sloth.applications.persist_dockerfile_volumes import is_temporary, parse_volume_paths
+from sloth.applications.pull_and_inspect_image import _render_pull_job
 from sloth.applications.volume_layout import FILL_SCRIPT, extend_layout
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube import ApiError
-from sloth.kube.pod_security import list_pod_violations
-from sloth.operations.addons.app_actions import deploy_app
+from sloth.kube.pod_security_violations import list_pod_violations
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app
 from sloth.phases.drain import build_drain_rules, drain_nodes, refuse_container_file_loss
-from sloth.phases.nodes.lost_pods import _find_lost_pods as list_lost_pods
+from sloth.phases.nodes.list_drain_losses import _find_lost_pods as list_lost_pods
 from tests import tools
 from tests.applications.kube.application import VALUES
 from tests.applications.kube.test_access import kubeconfig, sloth  # noqa: F401
@@ -28,7 +28,11 @@ from tests.applications.kube.test_sequences import roll_back
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/image_volumes.py", "sloth/applications/volume_layout.py", "sloth/applications/deploy_losses.py")
+COVERS = (
+    "sloth/applications/persist_dockerfile_volumes.py",
+    "sloth/applications/volume_layout.py",
+    "sloth/applications/predict_downtime_and_data_loss.py",
+)
 
 
 @pytest.fixture
@@ -43,7 +47,7 @@ def storage(app):
 
 @pytest.fixture
 def busybox(app, monkeypatch):
-    monkeypatch.setattr("sloth.addon_manager.selection._find_wait_image", lambda *_: "busybox:1")
+    monkeypatch.setattr("sloth.addon_manager.select_and_order_addons._find_wait_image", lambda *_: "busybox:1")
 
 
 def read_mounts(app):
@@ -175,7 +179,7 @@ def test_credential_deploys_only_images_that_declare_no_further_directory(app, s
     forget_folders(app)
     start_pod(app)
     found = {}
-    monkeypatch.setattr("sloth.applications.deploy_losses.inspect_pod_volumes", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.predict_downtime_and_data_loss.inspect_pod_volumes", lambda *_: found)
     sloth("deploy", "shop:2", *access, code=2)
     found["/data"] = False  # the pipeline has always deployed such images
     sloth("deploy", "shop:2", *access)
@@ -204,7 +208,7 @@ def test_deploy_needs_proof_that_a_pod_of_the_last_release_has_no_files(app, kub
     app.runner.volumes[image] = declared or []
     start_pod(app)
     if declared is None:  # the inspection fails too
-        monkeypatch.setattr("sloth.applications.deploy_losses.inspect_image", lambda *_, **__: None)
+        monkeypatch.setattr("sloth.applications.predict_downtime_and_data_loss.inspect_image", lambda *_, **__: None)
     deploy = ("deploy", "shop:2", "--kubeconfig", kubeconfig)
     sloth(*deploy, "--dry-run")
     if declared != []:
@@ -220,7 +224,7 @@ def test_deploy_needs_proof_that_a_pod_of_the_last_release_has_no_files(app, kub
 def test_restored_secrets_do_not_restart_a_pod_with_unkept_files(app, monkeypatch):
     app.deploy(image="shop:2", token="second-token")
     roll_back(app)
-    monkeypatch.setattr("sloth.applications.deploy_losses.find_unpersisted_volumes", lambda *_: {"/data": True})
+    monkeypatch.setattr("sloth.applications.predict_downtime_and_data_loss.find_unpersisted_volumes", lambda *_: {"/data": True})
     before = app.read()
     assert refusal(roll_back, app, 1, secrets=True).code == "addons/data-loss" and app.read() == before
 
@@ -237,7 +241,7 @@ def test_edit_of_a_worker_inspects_the_image_and_a_deleted_marker_proves_nothing
 
 def test_drain_is_refused_only_for_written_files_that_are_needed(app, node, monkeypatch):
     name, found, how = start_pod(app), {"/data": False, "/tmp": True}, build_drain_rules(1)
-    monkeypatch.setattr("sloth.applications.deploy_losses.inspect_pod_volumes", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.predict_downtime_and_data_loss.inspect_pod_volumes", lambda *_: found)
     refuse_container_file_loss(name, how, app.client)
     found["/data"] = True
     error = refusal(drain_nodes, {name: how}, "upgrade", "", app.client, print)

@@ -7,37 +7,41 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.applications.application import Application
-from sloth.applications.credentials import issue_token
-from sloth.applications.isolation import find_wait
-from sloth.applications.pod_security import plan_security_level
+from sloth.applications.complete_network_policies import find_wait
+from sloth.applications.enforce_baseline_pod_security import plan_security_level
+from sloth.applications.issue_and_revoke_access_tokens import issue_token
+from sloth.applications.make_jobs_wait_for_services import CONTAINER, SCRIPT
 from sloth.applications.render import render_entry
-from sloth.applications.service_wait import CONTAINER, SCRIPT
-from sloth.artifacts.index_format import dump_index as entries_text
-from sloth.artifacts.index_format import to_index_entry as lock_entry
+from sloth.artifacts.artifact_list_json_format import dump_index as entries_text
+from sloth.artifacts.artifact_list_json_format import to_index_entry as lock_entry
 from sloth.cli.app.one_off_job import _render_job
 from sloth.cluster.plan_action import show_plan
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.kube.pod_security import ENFORCE, list_pod_violations
+from sloth.kube.pod_security_violations import ENFORCE, list_pod_violations
 from sloth.model.addon_settings import ServiceWait
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.app_actions import deploy_app, roll_back_app
-from sloth.operations.scan.isolation import check_isolation, list_isolatable_applications
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app, roll_back_app
+from sloth.operations.scan.network_isolation_checks import check_isolation, list_isolatable_applications
 from tests import tools
 from tests.applications.kube.application import App
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/operations/scan/isolation.py", "sloth/config/rules/applications.py", "sloth/cli/app/one_off_job.py")
+COVERS = (
+    "sloth/operations/scan/network_isolation_checks.py",
+    "sloth/config/rules/applications.py",
+    "sloth/cli/app/one_off_job.py",
+)
 BUSYBOX = Artifact(
     name="busybox", version="debian", kind="image", sha256="0" * 64, size=1, file="", ref="docker.io/library/busybox:debian"
 )
@@ -111,7 +115,7 @@ def test_a_rollback_keeps_the_present_policies(app):
 
 def test_the_wait_restarts_nothing_and_survives_a_deploy(app, monkeypatch):
     before, migrations = app.read(), len(app.runner.ran["served"])
-    monkeypatch.setattr("sloth.addon_manager.selection._find_wait_image", lambda *_: BUSYBOX.ref)
+    monkeypatch.setattr("sloth.addon_manager.select_and_order_addons._find_wait_image", lambda *_: BUSYBOX.ref)
     app.deploy()
     assert [key for key, spec in app.read().items() if spec != before[key]] == [("cronjobs", f"{app.name}-cleanup")]
     assert len(app.runner.ran["served"]) == migrations
@@ -178,7 +182,7 @@ def test_the_level_stays_for_a_credential_and_under_a_stricter_default(admin, re
     admin.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
     isolated, opened = (AddonSpec(name="shop", namespace=name, is_isolated=each) for each in (True, False))
     with monkeypatch.context() as strict:
-        strict.setattr("sloth.applications.pod_security.rejects_privileged_pods", lambda *_: True)
+        strict.setattr("sloth.applications.enforce_baseline_pod_security.rejects_privileged_pods", lambda *_: True)
         assert plan_security_level(isolated, [], admin).describe() == []
     plan_security_level(isolated, [], admin).apply(admin)
     assert plan_security_level(opened, [], admin).describe()

@@ -5,17 +5,21 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.addon_manager.render import DATABASE
+from sloth.addon_manager.render_manifest_templates import DATABASE
 from sloth.applications.application import Application
-from sloth.applications.credentials import issue_token
-from sloth.applications.database_replicas import Replicas
+from sloth.applications.issue_and_revoke_access_tokens import issue_token
 from sloth.applications.postgres import CLUSTERS, REPLICATED_OWNER, create_password, find_database_server, render_database
 from sloth.applications.rollback import with_present_database
+from sloth.applications.switch_database_replication import Replicas
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.model.replicated_volumes import COPY_OF
 
-COVERS = ("sloth/applications/database_replicas.py", "sloth/applications/credentials.py", "sloth/applications/rollback.py")
+COVERS = (
+    "sloth/applications/switch_database_replication.py",
+    "sloth/applications/issue_and_revoke_access_tokens.py",
+    "sloth/applications/rollback.py",
+)
 pytestmark = pytest.mark.kube
 GROUP = "postgresql.cnpg.io"
 SINGLE = find_database_server(render_database("db", "", {}, {}))

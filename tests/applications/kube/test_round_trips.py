@@ -5,15 +5,15 @@ from collections import Counter
 
 import pytest
 
-from sloth.applications import deploy_journal
+from sloth.applications import deploy_lock_and_history_store
 from sloth.applications.image_deploy import begin_image_change
 from sloth.kube import Client, response_cache
 from sloth.kube.response_cache import cache_reads, end_snapshot
-from sloth.operations.addons import app_actions
+from sloth.operations.addons import app_deploy_and_rollback
 from tests.applications.kube.test_deploys import deploy, read_images
 from tests.applications.kube.test_switches import describe
 
-COVERS = ("sloth/applications", "sloth/operations/addons/image_deploy.py", "sloth/kube/response_cache.py")
+COVERS = ("sloth/applications", "sloth/operations/addons/deploy_app_image_only.py", "sloth/kube/response_cache.py")
 pytestmark = pytest.mark.kube
 
 
@@ -41,15 +41,17 @@ def test_snapshot_repeats_a_response_until_it_ends(app, ending, monkeypatch):
 def test_deploy_waits_for_a_running_deploy_and_does_not_lock_the_cluster(app, monkeypatch):
     app.deploy()
     is_waiting, outcomes = threading.Event(), []
-    acquire = deploy_journal._acquire_lock
+    acquire = deploy_lock_and_history_store._acquire_lock
     monkeypatch.setattr(
-        app_actions, "apply_spec_addons", lambda *_, **__: pytest.fail("the running deploy was taken for an edit")
+        app_deploy_and_rollback, "apply_spec_addons", lambda *_, **__: pytest.fail("the running deploy was taken for an edit")
     )
     second = threading.Thread(target=lambda: outcomes.append(deploy(app, "shop:3")))
 
     def migrate_slowly(text):
         if text == "running the migration":  # the journal now has an unfinished deploy
-            monkeypatch.setattr(deploy_journal, "_acquire_lock", lambda *given: (is_waiting.set(), acquire(*given)))
+            monkeypatch.setattr(
+                deploy_lock_and_history_store, "_acquire_lock", lambda *given: (is_waiting.set(), acquire(*given))
+            )
             second.start()
             assert is_waiting.wait(120)
 

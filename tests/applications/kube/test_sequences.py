@@ -7,20 +7,20 @@ from dataclasses import replace
 import pytest
 
 from sloth.applications.application import Application
-from sloth.applications.credentials import issue_token, revoke_tokens
-from sloth.applications.stop_workloads import pause_jobs
-from sloth.cluster.up_action import bring_up
+from sloth.applications.issue_and_revoke_access_tokens import issue_token, revoke_tokens
+from sloth.applications.stop_unshared_volume_users import pause_jobs
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import KubernetesError, ManyErrors, SlothError
 from sloth.kube import Client
-from sloth.operations.addons import image_deploy
-from sloth.operations.addons.app_actions import roll_back_app
+from sloth.operations.addons import deploy_app_image_only
+from sloth.operations.addons.app_deploy_and_rollback import roll_back_app
 from tests.applications.kube.test_access import read_variables
 from tests.applications.kube.test_deploys import deploy, read_images
 from tests.applications.kube.test_switches import _short_waits, deploy_image, roll_back_image  # noqa: F401
 from tests.cli.test_older_spec import git
 from tests.kube.addons import toy
 
-COVERS = ("sloth/applications", "sloth/operations/addons/image_deploy.py")
+COVERS = ("sloth/applications", "sloth/operations/addons/deploy_app_image_only.py")
 pytestmark = pytest.mark.kube
 
 
@@ -80,13 +80,13 @@ def test_only_a_file_in_git_gets_its_earlier_content_back(app, is_committed):
 
 
 def test_waiting_deploy_without_an_image_keeps_the_newer_image(app, monkeypatch):
-    real = image_deploy._Deploy.run
+    real = deploy_app_image_only._Deploy.run
 
     def after_pipeline(*arguments, **more):
         deploy_image(app, "shop:2")
         return real(*arguments, **more)
 
-    monkeypatch.setattr(image_deploy._Deploy, "run", after_pipeline)
+    monkeypatch.setattr(deploy_app_image_only._Deploy, "run", after_pipeline)
     deploy(app)
     assert read_images(app) == {"shop:2"}
 

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.applications.pods import has_second_pod
+from sloth.applications.find_workloads_and_pods import has_second_pod
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
-from sloth.health.applications.node_dependencies import Dependency
-from sloth.health.observation import Observation
-from sloth.operations.addons.app_actions import deploy_app
-from sloth.operations.health import site_dns
+from sloth.health.app_observation_types import Observation
+from sloth.health.applications.single_points_of_failure import Dependency
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app
+from sloth.operations.health import check_site_dns_records
 from sloth.operations.health.actions import show_status
 from sloth.phases.discovery import connect_phases
 from tests.applications.kube.test_image_folders import read_mounts, storage  # noqa: F401
@@ -18,7 +18,7 @@ from tests.applications.unit.test_health import view_with
 from tests.kube.addons.test_verbs import up
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/pod_placement.py", "sloth/runtime/application_dependencies.py")
+COVERS = ("sloth/applications/pod_placement.py", "sloth/runtime/app_node_dependency_report.py")
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
@@ -67,7 +67,7 @@ def test_second_node_brings_a_second_pod_that_the_plan_announces(app, add_worker
 
 def test_plan_up_and_status_say_what_the_application_depends_on(app, monkeypatch, capsys):
     found = {app.name: [Dependency("database", "work-1", claim=f"{app.name}/{app.name}-db")]}
-    monkeypatch.setattr("sloth.runtime.application_dependencies.read_dependencies", lambda *_: found)
+    monkeypatch.setattr("sloth.runtime.app_node_dependency_report.read_dependencies", lambda *_: found)
     line = f"{app.name} is down if work-1 fails (database), which loses "
     outcome = bring_up(app.world.options, yes=True)
     assert line in outcome.text and line not in str(outcome.warnings) and not outcome.exit
@@ -77,7 +77,9 @@ def test_plan_up_and_status_say_what_the_application_depends_on(app, monkeypatch
     show_plan(app.world.options).show(app.world.options)
     assert "if the node of its database or files fails" in capsys.readouterr().out
     app.write()
-    monkeypatch.setattr(site_dns, "describe_database_losses", lambda _: [{"claim": found[app.name][0].claim, "loss": 45}])
+    monkeypatch.setattr(
+        check_site_dns_records, "describe_database_losses", lambda _: [{"claim": found[app.name][0].claim, "loss": 45}]
+    )
     monkeypatch.setattr("sloth.operations.health.actions.probe_cluster_health", probe_without_nodes(app))
     outcome = show_status(app.world.options)
     outcome.show(app.world.options)

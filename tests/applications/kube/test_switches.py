@@ -12,19 +12,24 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications import deploy_journal, migration, rollout, stop_workloads
+from sloth.applications import (
+    await_and_diagnose_rollout,
+    deploy_lock_and_history_store,
+    run_migration_job,
+    stop_unshared_volume_users,
+)
 from sloth.applications.application import Application
+from sloth.applications.deployed_revision_configmap import find_applications
 from sloth.applications.image_deploy import begin_image_change
-from sloth.applications.revision_marker import find_applications
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError
-from sloth.health.applications.observer import ApplicationObserver
-from sloth.health.applications.rules import check_last_deploy
+from sloth.health.applications.read_sites_and_workloads import ApplicationObserver
+from sloth.health.applications.site_and_deploy_checks import check_last_deploy
 from sloth.kube import Client, http_sync, retry
 from sloth.kube.request import is_dry_run
 from sloth.kube.wire import Answer, Broken
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.write_after_interrupt import IS_LAST_WRITE
-from sloth.operations.addons.app_actions import deploy_app, roll_back_app
+from sloth.operations.addons.app_deploy_and_rollback import deploy_app, roll_back_app
 from tests.applications.kube.rollouts import read_image
 from tests.applications.kube.test_deploys import read_images
 from tests.kube.addons import toy
@@ -95,9 +100,9 @@ def disturb(choose):
 @pytest.fixture(autouse=True)
 def _short_waits(monkeypatch):
     clock = SimpleNamespace(monotonic=time.monotonic, sleep=lambda _: time.sleep(0.05))
-    for module in (deploy_journal, migration, rollout):
+    for module in (deploy_lock_and_history_store, run_migration_job, await_and_diagnose_rollout):
         monkeypatch.setattr(module, "time", clock)
-    monkeypatch.setattr(deploy_journal, "LOCK_SECONDS", 1.0)
+    monkeypatch.setattr(deploy_lock_and_history_store, "LOCK_SECONDS", 1.0)
 
 
 def describe(app):
@@ -192,7 +197,7 @@ def test_up_that_ends_at_some_step_leaves_one_version(app, volume, monkeypatch):
 
 def read_deploys(app):
     """Return the images in the journal, after checking that the last deploy has left nothing behind."""
-    found = deploy_journal.read_journal(describe(app), app.client)
+    found = deploy_lock_and_history_store.read_journal(describe(app), app.client)
     assert (found.holder, found.failure, app.client.list("jobs", app.name)) == ("", None, [])
     return [each["image"] for each in found.deploys]
 
@@ -258,7 +263,9 @@ def test_failure_is_reported_after_a_deploy_from_a_fast_clock(app, is_up):
         return [each.code for each in check_last_deploy(app.name, app.world.state.load(), now + 10**6, seen)]
 
     deploy_image(app, "shop:2")
-    deploy_journal.update_journal(describe(app), app.client, lambda found: replace(found, finished_at=found.finished_at + 7200))
+    deploy_lock_and_history_store.update_journal(
+        describe(app), app.client, lambda found: replace(found, finished_at=found.finished_at + 7200)
+    )
     with pytest.raises(SlothError):
         app.deploy(image="fail") if is_up else deploy_image(app, "fail")
     assert list_findings() == ["deploy-failed"]
@@ -267,7 +274,7 @@ def test_failure_is_reported_after_a_deploy_from_a_fast_clock(app, is_up):
 def test_second_deploy_waits_for_the_first_and_a_lost_lock_ends_a_deploy(app):
     second = threading.Thread(target=deploy_image, args=(app, "shop:3"))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(deploy_journal, "LOCK_SECONDS", 30.0)
+        patch.setattr(deploy_lock_and_history_store, "LOCK_SECONDS", 30.0)
         with begin_image_change(describe(app), app.client, print) as change:
             second.start()
             change.deploy("shop:2")
@@ -291,14 +298,20 @@ def test_second_deploy_waits_for_the_first_and_a_lost_lock_ends_a_deploy(app):
 )
 def test_only_an_error_at_the_health_check_ends_the_wait_early(message, judges_status, status, monkeypatch):
     ticks, said = itertools.count(), []
-    monkeypatch.setattr(rollout, "time", SimpleNamespace(monotonic=lambda: next(ticks), sleep=lambda _: None))
-    monkeypatch.setattr(rollout, "_find_problems", lambda *_: [rollout.Problem("shop", "not ready", "shop-0")])
+    monkeypatch.setattr(await_and_diagnose_rollout, "time", SimpleNamespace(monotonic=lambda: next(ticks), sleep=lambda _: None))
+    monkeypatch.setattr(
+        await_and_diagnose_rollout,
+        "_find_problems",
+        lambda *_: [await_and_diagnose_rollout.Problem("shop", "not ready", "shop-0")],
+    )
     pod = {"metadata": {"name": "shop-0", "uid": "1"}, "status": {"phase": "Running"}}
     client = SimpleNamespace(
         list=lambda kind, *_, **__: [pod] if kind == "pods" else [],
         events=lambda *_, **__: [{"reason": "Unhealthy", "message": f"Readiness probe failed: {message}"}],
     )
-    [problem] = rollout.await_rollouts(client, "shop", "", ["shop"], seconds=600, say=said.append, judges_status=judges_status)
+    [problem] = await_and_diagnose_rollout.await_rollouts(
+        client, "shop", "", ["shop"], seconds=600, say=said.append, judges_status=judges_status
+    )
     assert (next(ticks) < 600) == bool(status) and problem.status == (500 if "500" in message else 0)
     assert len(said) == ("statuscode" in message)
 
@@ -316,9 +329,9 @@ def test_site_keeps_serving_while_a_scheduled_job_has_the_unshared_volume(app):
 @pytest.mark.parametrize("seconds", [2, 40])
 def test_pod_that_ignores_sigterm_is_mentioned(seconds, monkeypatch):
     ticks, said = iter([0, seconds]), []
-    monkeypatch.setattr(stop_workloads, "time", SimpleNamespace(monotonic=lambda: next(ticks)))
+    monkeypatch.setattr(stop_unshared_volume_users, "time", SimpleNamespace(monotonic=lambda: next(ticks)))
     item = {"metadata": {"name": "shop"}, "spec": {"terminationGracePeriodSeconds": 40}}
-    monkeypatch.setattr(stop_workloads, "list_live_pods", lambda *_: [item])
+    monkeypatch.setattr(stop_unshared_volume_users, "list_live_pods", lambda *_: [item])
     client = SimpleNamespace(list=lambda *_, **__: [item], patch=lambda *_: None, wait=lambda *_, **__: None)
-    stop_workloads.stop_pods(Application(name="shop", namespace="shop"), client, said.append)
+    stop_unshared_volume_users.stop_pods(Application(name="shop", namespace="shop"), client, said.append)
     assert any("ignored SIGTERM" in text for text in said) == (seconds == 40)

@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from sloth.applications.migration import JobRunner
+from sloth.applications.run_migration_job import JobRunner
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
 from sloth.operations.addons.actions import plan_addons, remove_addon
-from sloth.operations.addons.version_actions import roll_back
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back
 from tests.applications.kube.rollouts import read_image
 from tests.kube.addons.shop import refusal
 from tests.kube.addons.test_verbs import up

@@ -10,16 +10,16 @@ from sloth.applications.command_splitting import convert_for_app_run, split_comm
 from sloth.cli.main import app as command_line
 from sloth.errors import ConfigError
 from sloth.files.env_file import read_secret_file
-from sloth.manifests.template_source import read_template_source
+from sloth.manifests.render_template_addon import read_template_source
 from sloth.model.spec import AddonSpec
 from tests.applications.kube.containers import render_containers, start
 
 COVERS = (
     "sloth/files/env_file.py",
-    "sloth/files/interpolation.py",
-    "sloth/runtime/addon_paths.py",
+    "sloth/files/expand_dollar_variables.py",
+    "sloth/runtime/check_addon_files.py",
     "sloth/config/rules/applications.py",
-    "sloth/manifests/template_source.py",
+    "sloth/manifests/render_template_addon.py",
 )
 
 SECRETS = {"KEY": "plum$(PORT)$$71", "PHRASE": "two words", "EMPTY": "", "BOTH": "secret"}

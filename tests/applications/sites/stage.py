@@ -22,13 +22,13 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.render import with_addon_labels
-from sloth.applications.ingress import build_traefik_name, list_domains, list_redirects
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
 from sloth.applications.render import render_entry
+from sloth.applications.render_site_ingress import build_traefik_name, list_domains, list_redirects
 from sloth.health.addons import check_addons
-from sloth.health.applications.observer import ApplicationObserver
-from sloth.health.observation import collect_tallies
-from sloth.health.request_counts import Tally
+from sloth.health.app_observation_types import collect_tallies
+from sloth.health.applications.read_sites_and_workloads import ApplicationObserver
+from sloth.health.request_failure_rate import Tally
 from sloth.kube import Client
 from sloth.model.spec import AddonSpec
 from sloth.testing.kube import FakeKube

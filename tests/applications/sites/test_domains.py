@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.applications.ingress import await_certificate
-from sloth.cluster.change import public_route
+from sloth.applications.render_site_ingress import await_certificate
+from sloth.cluster.change import check_public_site_access
 from tests.e2e.cluster import eventually
 
 
@@ -73,8 +73,8 @@ def test_up_asks_for_a_wildcard_record(stage, app, monkeypatch):
     wildcard = f"*.{app.name}.test"
     stage.publish(app.name, app.server_port, domain=wildcard, certified=[wildcard])
     asked = []
-    monkeypatch.setattr(public_route, "resolve_hostname", lambda name: asked.append(name) or [])
-    route = public_route.check_public_route(replace(stage.observe(app.name).site, addresses=["192.0.2.7"]))
+    monkeypatch.setattr(check_public_site_access, "resolve_hostname", lambda name: asked.append(name) or [])
+    route = check_public_site_access.check_public_route(replace(stage.observe(app.name).site, addresses=["192.0.2.7"]))
     assert route.records == [f"{wildcard} A 192.0.2.7"]
     assert f"sloth-health.{app.name}.test" in asked
 

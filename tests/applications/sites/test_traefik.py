@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.addon_manager.apply_set import get_apply_set_name
-from sloth.cluster.change import public_route, site_checks
+from sloth.cluster.change import check_public_site_access, check_websites_after_up
 from sloth.cluster.change.result import Result
 from sloth.health.addons import check_addons
 from sloth.health.applications import http_probe
@@ -158,11 +158,14 @@ def test_a_second_domain_counts(stage, app, monkeypatch, status):
     www, is_down = f"www.{app.name}.test", status == 500
     stage.publish(app.name, app.server_port, domain=[f"{app.name}.test", www])
     app.pages[www] = status, {}
-    monkeypatch.setattr(public_route, "resolve_hostname", lambda _: ["127.0.0.1"])
-    monkeypatch.setattr(public_route, "HTTPS_PORT", stage.https)
+    monkeypatch.setattr(check_public_site_access, "resolve_hostname", lambda _: ["127.0.0.1"])
+    monkeypatch.setattr(check_public_site_access, "HTTPS_PORT", stage.https)
     site = replace(stage.observe(app.name).site, addresses=["127.0.0.1"])
     for local in ("", f"127.0.0.1:{stage.https}"):
-        assert public_route.check_public_route(site, local).problems == [f"from this computer, {www} responds with 500"] * is_down
+        assert (
+            check_public_site_access.check_public_route(site, local).problems
+            == [f"from this computer, {www} responds with 500"] * is_down
+        )
     app.pages["/"] = 301, {"Location": f"https://{www}/"}
     assert ("site-down" in list_codes(stage, app)) == is_down
 
@@ -227,7 +230,9 @@ def test_up_says_that_browsers_refuse_a_site_without_a_certificate(stage, app, h
     if not has_certificate:
         stage.publish(app.name, app.server_port, domain=f"new.{app.name}.test")
     seen = stage.observe(app.name)
-    address, error = site_checks._check_site_address(app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True)
+    address, error = check_websites_after_up._check_site_address(
+        app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True
+    )
     assert address.summary.endswith("responds with 200" if has_certificate else "until it has a certificate")
     assert error is None
 
@@ -272,9 +277,9 @@ def test_the_last_ended_run_of_a_job_counts(stage, app):
 )
 def test_the_public_route_arrives_or_says_what_to_do(stage, app, monkeypatch, published, in_dns, words):
     zone = {f"{app.name}.test": in_dns, "balancer.test": "127.0.0.1"}
-    monkeypatch.setattr(public_route, "resolve_hostname", lambda name: zone.get(name, name).split())
-    monkeypatch.setattr(public_route, "HTTPS_PORT", stage.https)
-    route = public_route.check_public_route(replace(stage.observe(app.name).site, addresses=[published]))
+    monkeypatch.setattr(check_public_site_access, "resolve_hostname", lambda name: zone.get(name, name).split())
+    monkeypatch.setattr(check_public_site_access, "HTTPS_PORT", stage.https)
+    route = check_public_site_access.check_public_route(replace(stage.observe(app.name).site, addresses=[published]))
     assert (bool(route.visit), bool(route.problems)) == ("127.0.0.1" in in_dns, bool(words))
     assert words in "".join(route.problems)
 
@@ -285,9 +290,9 @@ def test_dns_is_not_pointed_at_a_node_while_the_balancer_is_missing(stage, app, 
     seen, made = stage.observe(app.name), cluster("cp-1")
     seen = replace(seen, site=replace(seen.site, addresses=addresses))
     made = replace(made, spec=replace(made.spec, addons=(AddonSpec(name="traefik", values={"loadBalancer": is_balanced}),)))
-    monkeypatch.setattr(site_checks, "read_ingress_balancer", lambda *_: [])
-    monkeypatch.setattr(site_checks, "_observe_until_settled", lambda *_: {app.name: seen})
+    monkeypatch.setattr(check_websites_after_up, "read_ingress_balancer", lambda *_: [])
+    monkeypatch.setattr(check_websites_after_up, "_observe_until_settled", lambda *_: {app.name: seen})
     context = Mock(record=made.record, options=Mock(dry_run=None))
-    (site,) = site_checks.check_sites_after_up(context, Result(data={}, nodes=(), cluster=made), waits=False).sites
+    (site,) = check_websites_after_up.check_sites_after_up(context, Result(data={}, nodes=(), cluster=made), waits=False).sites
     assert site.summary.endswith("200 inside the cluster")
     assert ("record" in "".join(site.problems)) != is_balanced

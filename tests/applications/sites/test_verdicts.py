@@ -8,12 +8,12 @@ from itertools import cycle
 
 import pytest
 
-from sloth.applications.deploy_journal import JOURNAL_LABEL, get_journal_name
+from sloth.applications.deploy_lock_and_history_store import JOURNAL_LABEL, get_journal_name
 from sloth.health.addons import judge_applications
+from sloth.health.app_observation_types import collect_tallies
 from sloth.health.applications import http_probe as visit_module
-from sloth.health.applications.observer import ApplicationObserver
-from sloth.health.observation import collect_tallies
-from sloth.testing import kube_logs
+from sloth.health.applications.read_sites_and_workloads import ApplicationObserver
+from sloth.testing import fake_kube_pod_logs
 from tests.applications.sites.stage import READY
 from tests.applications.unit.test_health import view_with
 from tests.e2e.cluster import eventually
@@ -177,7 +177,7 @@ def test_a_worker_is_broken_if_it_only_logs_errors(stage, app, lines, pause, is_
     stage.publish(app.name, app.server_port, workers={"mail": "work"})
     put_pod(stage, app, f"{app.name}-mail")
     for age, line in zip(range(840, 0, -pause), cycle(lines)):
-        kube_logs.write_log_lines(stage.kube.state, f"{app.name}-mail", line, namespace=app.name, at=ago(age))
+        fake_kube_pod_logs.write_log_lines(stage.kube.state, f"{app.name}-mail", line, namespace=app.name, at=ago(age))
     assert judge(stage, app)[1] == ("Worker mail logs errors" if is_broken else "Responds with 200")
     assert "redis" not in str(stage.observe(app.name).faults)
 
@@ -188,7 +188,7 @@ def test_the_newest_of_many_long_lines_decide(stage, app, is_broken):
     put_pod(stage, app, f"{app.name}-mail")
     for age in range(900, 0, -1):
         words = "ERROR connection refused" if (age < 200) == is_broken else "INFO mail sent"
-        kube_logs.write_log_lines(
+        fake_kube_pod_logs.write_log_lines(
             stage.kube.state, f"{app.name}-mail", f"{words} {'to a ' * 400}", namespace=app.name, at=ago(age / 5)
         )
     assert judge(stage, app)[1] == ("Worker mail logs errors" if is_broken else "Responds with 200")

@@ -7,22 +7,22 @@ import pytest
 
 from sloth.addon_manager.apply_set import get_apply_set_name
 from sloth.health.addons import check_addons, judge_applications
-from sloth.health.applications.rules import build_workload_finding
-from sloth.health.causes import find_causes
-from sloth.health.cluster_view import ADDONS
-from sloth.health.observation import Observation, ServedCertificate, Site, Visit
-from sloth.health.request_counts import Tally, update_request_tally
+from sloth.health.app_observation_types import Observation, ServedCertificate, Site, Visit
+from sloth.health.applications.site_and_deploy_checks import build_workload_finding
+from sloth.health.find_root_causes import find_causes
+from sloth.health.request_failure_rate import Tally, update_request_tally
+from sloth.health.rule_input_types import ADDONS
 from sloth.model.finding import Part
 from sloth.model.maintenance_state import MaintenanceState
 from sloth.model.severity import Severity
 from sloth.model.spec import AddonSpec
-from sloth.operations.maintenance.problems import group_findings, queue_new_problems, queue_resolved_problems
+from sloth.operations.maintenance.select_problems_to_notify import group_findings, queue_new_problems, queue_resolved_problems
 from tests.unit.health.views import NOW, healthy_view, told_by_all
 
 COVERS = (
     "sloth/health/applications",
-    "sloth/health/request_counts.py",
-    "sloth/operations/maintenance/problems.py",
+    "sloth/health/request_failure_rate.py",
+    "sloth/operations/maintenance/select_problems_to_notify.py",
     "sloth/health",
     "sloth/model/finding.py",
     "sloth/model/severity.py",

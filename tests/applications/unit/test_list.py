@@ -4,7 +4,7 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.cli.app.listing import _build_app_row
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 
 COVERS = ("sloth/cli/app/listing.py",)
 

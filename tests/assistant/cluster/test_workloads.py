@@ -5,9 +5,9 @@ from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 
 import pytest
 
-from sloth.assistant.tools.toolbox import Toolbox
-from sloth.fleet.scope import open_owner_scope
-from sloth.model.options import Options
+from sloth.assistant.tools.run_tool_calls import Toolbox
+from sloth.fleet.request_scope import open_owner_scope
+from sloth.model.common_command_options import Options
 from tests.assistant import recorded
 from tests.assistant.cluster.asking import PATIENCE, approve, ask, ask_until_named, wait_until_nothing_is_wrong
 from tests.assistant.cluster.tasks import INGRESS_CLASS, REGISTRIES, TASKS, job, make, probe, service, workload

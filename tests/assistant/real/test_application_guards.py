@@ -8,7 +8,7 @@ from sloth.errors import UsageError
 from sloth.fleet import ClusterManager
 from sloth.fleet.plans import dry_runs
 from sloth.fleet.plans.propose import propose
-from sloth.fleet.scope import open_owner_scope
+from sloth.fleet.request_scope import open_owner_scope
 from sloth.model.change import Mend, RunOperation
 from tests.assistant.real.test_application_forms import plan, press
 from tests.web.application import serve_shop

@@ -6,9 +6,9 @@ import json
 import pytest
 
 from sloth.assistant.tools.definitions import TOOLS
-from sloth.assistant.tools.tool import ToolContext
+from sloth.assistant.tools.wrap_function_as_tool import ToolContext
 from sloth.fleet import ClusterManager
-from sloth.fleet.scope import open_owner_scope
+from sloth.fleet.request_scope import open_owner_scope
 from tests.assistant.real.test_operations import approve, ask
 from tests.web.application import serve_shop
 from tests.web.real.world import bind

@@ -7,9 +7,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from sloth.assistant.diagnosis.explain import diagnose_target
+from sloth.assistant.diagnosis.run_diagnosis import diagnose_target
 from sloth.errors import UsageError
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from tests.assistant.cluster.tasks import claim, ingress, job, make, policy, service, workload
 from tests.assistant.replay import open_test_scope
 from tests.kube.workloads.cluster import ready_status
@@ -47,7 +47,7 @@ class Stage:
             }
         self.client.patch("pods", name, {"status": state}, self.namespace, subresource="status")
         self.kubelet.runs(made)
-        kube_logs.write_log_lines(
+        fake_kube_pod_logs.write_log_lines(
             self.kubelet.state, name, *(f"{x}\n" for x in log), namespace=self.namespace, previous=exits is not None
         )
 

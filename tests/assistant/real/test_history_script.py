@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.analytics.usage_history import DAY, ContainerDay
-from sloth.node_setup.metrics_history import SCRIPT
+from sloth.analytics.parse_usage_history import DAY, ContainerDay
+from sloth.node_setup.install_metrics_recorder import SCRIPT
 from sloth.web.graphs import history_charts
 from sloth.web.graphs.model import NoHistory
 from tests import tools

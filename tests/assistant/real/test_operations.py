@@ -9,13 +9,13 @@ from dataclasses import asdict, replace
 import pytest
 
 from sloth.errors import UsageError
-from sloth.fleet.actor import Actor
+from sloth.fleet.acting_user import Actor
 from sloth.fleet.cluster_sources import ClusterInfo
-from sloth.fleet.plans import commands
+from sloth.fleet.plans import run_sloth_subprocess
 from sloth.fleet.plans.dry_runs import dry_run_operation
 from sloth.fleet.plans.propose import propose
 from sloth.fleet.plans.store import PlanStore
-from sloth.fleet.scope import Scope, open_owner_scope
+from sloth.fleet.request_scope import Scope, open_owner_scope
 from sloth.kube.connection import Impersonation
 from sloth.model.change import EditSpec, Mend, RunOperation
 from sloth.testing import FakeMachines
@@ -137,7 +137,7 @@ def test_continued_removal_spares_a_volume_that_came_after_the_approval(toys, cl
     Storage(client, tmp_path).local("orders", "work-2")
     plan = ask(toys, "remove node work-2")
     toys.hold("saved")
-    with subprocess.Popen([*commands.PROGRAM, "approve", plan["digest"][:4]], start_new_session=True) as process:
+    with subprocess.Popen([*run_sloth_subprocess.PROGRAM, "approve", plan["digest"][:4]], start_new_session=True) as process:
         try:
             toys.wait_until_held()
         finally:
@@ -154,7 +154,7 @@ def test_killed_replacement_is_continued(toys):
     plan = ask(toys, "replace node work-1")
     old = list_machines(toys)
     toys.hold("saved")  # its first write of the record; the node is read for the plan already
-    with subprocess.Popen([*commands.PROGRAM, "approve", plan["digest"][:4]], start_new_session=True) as process:
+    with subprocess.Popen([*run_sloth_subprocess.PROGRAM, "approve", plan["digest"][:4]], start_new_session=True) as process:
         try:
             toys.wait_until_held()
             assert approve(toys, plan)["errors"][0]["code"] == "assistant/plan-at-work"

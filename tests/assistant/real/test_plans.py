@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.assistant.conversation import Memory, answer_question
+from sloth.assistant.answer_one_question import Memory, answer_question
 from sloth.errors import SlothError
 from sloth.fleet.plans import store
 from sloth.fleet.plans.approve import approve
@@ -21,7 +21,7 @@ from sloth.kube import AsyncClient
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.reading import entries
 from sloth.kube.losses import find_losses
-from sloth.manifests.secret_encryption import KeySeal
+from sloth.manifests.encrypt_history_secrets import KeySeal
 from sloth.model.change import ApplyManifests, DeleteObject, EditSpec, Mend, PatchObject, RunOperation
 from tests.assistant.replay import open_test_scope
 

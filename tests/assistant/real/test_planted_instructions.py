@@ -10,9 +10,9 @@ from urllib.parse import quote
 import pytest
 
 from sloth.assistant import cluster_queries
-from sloth.assistant.model.settings import find_model
+from sloth.assistant.model.choose_llm_and_shared_data import find_model
 from sloth.assistant.tools import definitions
-from sloth.assistant.tools.toolbox import Toolbox
+from sloth.assistant.tools.run_tool_calls import Toolbox
 from sloth.kube._async.transport import AsyncTransport
 from sloth.kube.connection import Impersonation
 from sloth.kube.request import is_dry_run, parse_request_subject

@@ -7,14 +7,14 @@ import time
 import httpx2
 import pytest
 
-from sloth.analytics.forecast import forecast_time_to_limit
-from sloth.analytics.usage_history import DAY
+from sloth.analytics.forecast_time_to_limit import forecast_time_to_limit
+from sloth.analytics.parse_usage_history import DAY
 from sloth.assistant.diagnosis.cluster_reader import Reader
 from sloth.assistant.insights.prometheus import query_history, read_prometheus_history
 from sloth.fleet import ClusterInfo
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube import AsyncClient
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from tests import tools
 from tests.kube.addons.test_monitoring import wait_ready
 from tests.ports import free_port

@@ -6,10 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.analytics.parse_usage_history import DAY, ContainerDay, History
 from sloth.analytics.rightsizing import MIB
-from sloth.analytics.usage_history import DAY, ContainerDay, History
-from sloth.assistant.insights.capacity import report_pod_fit
 from sloth.assistant.insights.cluster_data import Evidence, UsageHistory
+from sloth.assistant.insights.simulate_failure_and_pod_fit import report_pod_fit
 from sloth.assistant.insights.suggestions import report_suggestions
 from sloth.fleet.plans.propose import propose
 from sloth.model.change import Mend, PatchObject

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from sloth.assistant.tools.toolbox import Toolbox
+from sloth.assistant.tools.run_tool_calls import Toolbox
 from tests.assistant.replay import open_test_scope
 from tests.web.toys import wait_for
 

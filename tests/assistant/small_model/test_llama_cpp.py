@@ -10,8 +10,8 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from sloth.assistant.model import chat
-from sloth.assistant.model.settings import Model
+from sloth.assistant.model import tool_calling_loop
+from sloth.assistant.model.choose_llm_and_shared_data import Model
 from sloth.assistant.tools.definitions import TOOLS
 from sloth.errors import SlothError
 from sloth.kube import Client
@@ -68,7 +68,7 @@ def is_ready(port):
 
 @pytest.fixture
 def kube(monkeypatch):
-    monkeypatch.setattr(chat, "TOOLS", {"look": TOOLS["look"]})  # reading all of them would take it minutes
+    monkeypatch.setattr(tool_calling_loop, "TOOLS", {"look": TOOLS["look"]})  # reading all of them would take it minutes
     with FakeKube() as server, Client(server.connection) as client:
         client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "greeting"}})
         server.requests.clear()
@@ -78,7 +78,7 @@ def kube(monkeypatch):
 def test_model_calls_a_tool_and_answers_in_a_stream(model, kube, tmp_path):
     messages = []
     *pieces, answer = converse(kube.connection, tmp_path, model, "List the configmaps in namespace default.", messages=messages)
-    assert any(isinstance(each, chat.ToolUse) for each in pieces)
+    assert any(isinstance(each, tool_calling_loop.ToolUse) for each in pieces)
     assert sum(isinstance(each, str) for each in pieces) > 1
     assert answer.text
     assert [each["role"] for each in messages[:3]] == ["user", "assistant", "tool"]

@@ -4,9 +4,9 @@ from datetime import timedelta
 
 import pytest
 
-from sloth.assistant.diagnosis.explain import diagnose_target
-from sloth.testing import kube_logs
-from sloth.testing.kube_request_handlers import Reply
+from sloth.assistant.diagnosis.run_diagnosis import diagnose_target
+from sloth.testing import fake_kube_pod_logs
+from sloth.testing.fake_kube_request_handlers import Reply
 from tests.assistant.cluster.tasks import job, make, service
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_diagnosis import containers, healthy, inside, say
@@ -37,7 +37,7 @@ def stage(load, log=(), event=None, restarts=None):
     status["state"] = {"running": {"startedAt": ago(kube, STARTED)}}
     kube.write_log("target", name, "")
     for age, line in sorted(log, key=lambda each: -each[0]):
-        kube_logs.write_log_lines(kube.state, name, line, namespace="target", at=kube.now - timedelta(seconds=age))
+        fake_kube_pod_logs.write_log_lines(kube.state, name, line, namespace="target", at=kube.now - timedelta(seconds=age))
     if event:
         warn(kube, pod, *event)
     if restarts:

@@ -5,24 +5,28 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.assistant.diagnosis import machines
-from sloth.fleet.scope import Scope
+from sloth.assistant.diagnosis import diagnose_machines_over_ssh
+from sloth.fleet.request_scope import Scope
 from sloth.health.addons import judge_applications
-from sloth.health.observation import Observation
-from sloth.health.probe import build_probe_result
-from sloth.operations.health import probe
+from sloth.health.app_observation_types import Observation
+from sloth.health.machine_readable_result import build_probe_result
+from sloth.operations.health import probe_for_polling_servers
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.overview import summary
-from sloth.web.overview.applications import read_applications
 from sloth.web.overview.cache import Answer, CachedResult, LruCache
-from sloth.web.overview.inventory import take_inventory
-from sloth.web.overview.problem_survey import take_survey
+from sloth.web.overview.diagnose_cluster_problems import take_survey
+from sloth.web.overview.group_workloads_into_apps import read_applications
+from sloth.web.overview.list_visible_objects import take_inventory
 from tests.applications.unit.test_health import DOWN, observe, view_with
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import TRACEBACK, stage
 from tests.assistant.unit.test_diagnosis import say
 
-COVERS = ("sloth/assistant/diagnosis/applications.py", "sloth/web/objects/listening_ports.py", "sloth/web/overview/summary.py")
+COVERS = (
+    "sloth/assistant/diagnosis/merge_application_verdicts.py",
+    "sloth/web/objects/cache_pod_listening_ports.py",
+    "sloth/web/overview/summary.py",
+)
 load = test_diagnosis.load
 
 
@@ -31,8 +35,8 @@ def stage_application(load, monkeypatch, view, log):
     kube = stage(load, log)
     kube.find("Deployment")[0]["metadata"]["labels"] = {"sloth.dev/addon": "web", "app.kubernetes.io/part-of": "web"}
     monkeypatch.setattr(Scope, "reaches_nodes", True)
-    monkeypatch.setattr(probe, "read_health_view", lambda *_, **__: (view, None))
-    monkeypatch.setattr(machines, "diagnose_machines", lambda *_, **__: ([], [], judge_applications(view)))
+    monkeypatch.setattr(probe_for_polling_servers, "read_health_view", lambda *_, **__: (view, None))
+    monkeypatch.setattr(diagnose_machines_over_ssh, "diagnose_machines", lambda *_, **__: ([], [], judge_applications(view)))
     return kube
 
 

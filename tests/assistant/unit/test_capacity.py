@@ -5,14 +5,14 @@ from collections import Counter
 
 import pytest
 
+from sloth.analytics.apply_limit_ranges_to_pods import LimitRanges
 from sloth.analytics.capacity import count_fitting_pods, simulate_node_failure, simulate_node_removal
-from sloth.analytics.cluster_snapshot import read_pod
-from sloth.analytics.cost import divide_cost
-from sloth.analytics.limit_ranges import LimitRanges
+from sloth.analytics.node_and_pod_model import read_pod
+from sloth.analytics.parse_usage_history import ContainerDay
 from sloth.analytics.pool_downsizing import MachineOffer, find_cheaper_machine_type, find_surplus_nodes
 from sloth.analytics.rightsizing import MIB, group_usage_by_workload, recommend_autoscaler, recommend_requests
-from sloth.analytics.usage_history import ContainerDay
-from sloth.kube.workloads.owners import Key
+from sloth.analytics.split_node_cost_among_pods import divide_cost
+from sloth.kube.workloads.find_pod_workload import Key
 from sloth.model.money import Money
 from tests.assistant.clusters import CONTROL, HOST, ZONE, container, node, pod, snapshot
 

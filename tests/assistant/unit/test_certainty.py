@@ -5,12 +5,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.assistant.diagnosis import certainty
+from sloth.assistant.diagnosis import demote_unproven_fixes
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.complaint import Complaint
+from sloth.assistant.diagnosis.classify_user_complaint import Complaint
 from sloth.assistant.diagnosis.cpu_pressure import add_cpu_pressure_causes
-from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.assistant.diagnosis.log_noise import is_recurring_event
+from sloth.assistant.diagnosis.run_diagnosis import diagnose_target
 from sloth.assistant.object_lookup import Target
 from sloth.health.logs.error_lines import group_errors, is_error
 from sloth.kube import Resource
@@ -82,7 +82,7 @@ def test_the_page_shows_the_error_above_a_stack_trace():
 def test_any_cause_loses_its_plan_with_a_doubt(load, monkeypatch, task):
     kube = load(task)
     [proved] = kube.run(diagnose_target, f"{task}/web").data["causes"]
-    monkeypatch.setitem(certainty.DOUBTS, proved["code"], "who knows")
+    monkeypatch.setitem(demote_unproven_fixes.DOUBTS, proved["code"], "who knows")
     answer = kube.run(diagnose_target, f"{task}/web")
     assert (answer.data["verdict"], answer.plans) == ("possible", ())
     assert answer.data["causes"][0]["guess"] == proved["mend"] != ""

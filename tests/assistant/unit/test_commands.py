@@ -7,15 +7,15 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.demo.server import DemoKube
+from sloth.demo.fake_api_server import DemoKube
 from sloth.kube import Client
 from tests.assistant.replay import Replay, call, say
 
 COVERS = (
     "sloth/cli/ask.py",
-    "sloth/cli/approve.py",
+    "sloth/cli/approve_assistant_plan.py",
     "sloth/cli/mcp.py",
-    "sloth/cli/cluster_selection.py",
+    "sloth/cli/select_assistant_cluster.py",
     "sloth/cli/ask_dialogue.py",
 )
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from sloth.assistant.diagnosis import log_failures
+from sloth.assistant.diagnosis import find_ready_but_failing_pods
 from sloth.health.logs.access_log import read_requests
-from sloth.testing import kube_logs
-from sloth.web.overview.problem_survey import take_survey
+from sloth.testing import fake_kube_pod_logs
+from sloth.web.overview.diagnose_cluster_problems import take_survey
 from tests.assistant.cluster.tasks import job, make
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import REFUSED, TRACEBACK, ago, stage
@@ -147,7 +147,7 @@ def test_own_calls_and_other_numbers_are_no_requests(line):
 
 def write(kube, pod, log):
     for age, line in log:
-        kube_logs.write_log_lines(
+        fake_kube_pod_logs.write_log_lines(
             kube.state, pod["metadata"]["name"], line, namespace="target", at=kube.now - timedelta(seconds=age)
         )
 
@@ -192,7 +192,7 @@ def test_missing_pages_cost_no_second_read(load):
 
 
 def test_the_overview_reads_logs_in_turn_and_keeps_a_problem_until_it_ends(load, monkeypatch):
-    monkeypatch.setattr(log_failures, "MOST_READS", 4)
+    monkeypatch.setattr(find_ready_but_failing_pods, "MOST_READS", 4)
     kube, counts = stage(load), {}
     bad = add_replicas(kube, 11)[-1]
     write(kube, bad, pace([BAD] * 9, 0))

@@ -6,12 +6,12 @@ from datetime import timedelta
 
 import pytest
 
-from sloth.addon_manager.render import with_addon_labels
-from sloth.applications.network_policy import render_policy
-from sloth.assistant.conversation import Memory, answer_question
-from sloth.assistant.diagnosis.explain import diagnose_connection, diagnose_drain, diagnose_target
-from sloth.assistant.diagnosis.ports import find_logged_listen_ports
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
+from sloth.applications.build_network_policies import render_policy
+from sloth.assistant.answer_one_question import Memory, answer_question
+from sloth.assistant.diagnosis.find_listening_ports import find_logged_listen_ports
 from sloth.assistant.diagnosis.root_causes import diagnose
+from sloth.assistant.diagnosis.run_diagnosis import diagnose_connection, diagnose_drain, diagnose_target
 from sloth.assistant.object_lookup import Target
 from sloth.errors import UsageError
 from sloth.kube import Resource

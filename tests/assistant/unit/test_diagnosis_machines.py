@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.assistant.diagnosis.machines import add_lock_holder_evidence, find_machine_causes
-from sloth.health.cluster_view import STATUS
+from sloth.assistant.diagnosis.diagnose_machines_over_ssh import add_lock_holder_evidence, find_machine_causes
+from sloth.health.rule_input_types import STATUS
 from sloth.operations.recover.diagnosis import DiagnosisInput
 from tests.unit.health.views import NOW, certificate, healthy_view, status, told, told_by_all
 

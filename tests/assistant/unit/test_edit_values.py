@@ -2,14 +2,14 @@
 
 import pytest
 
-from sloth.config.edit_values import edit_values
 from sloth.config.load import load
+from sloth.config.set_spec_values_by_path import edit_values
 from sloth.errors import ConfigError
-from sloth.fleet.plans.price import describe_price_change
+from sloth.fleet.plans.describe_price_change import describe_price_change
 from sloth.model.cost_estimate import Bill, BillItem
 from sloth.model.up_plan import UpPlan
 
-COVERS = ("sloth/config/edit_values.py", "sloth/fleet/plans/price.py")
+COVERS = ("sloth/config/set_spec_values_by_path.py", "sloth/fleet/plans/describe_price_change.py")
 
 SPEC = """apiVersion: sloth.dev/v1
 kind: Cluster

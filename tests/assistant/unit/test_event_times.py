@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from sloth.assistant.diagnosis.certainty import EARLIER_RUN
+from sloth.assistant.diagnosis.demote_unproven_fixes import EARLIER_RUN
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import ago, warn
 from tests.assistant.unit.test_diagnosis import codes, examine

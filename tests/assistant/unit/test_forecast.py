@@ -6,9 +6,9 @@ import random
 import pytest
 
 from sloth.analytics.anomalies import find_anomalies
-from sloth.analytics.forecast import forecast_time_to_limit
-from sloth.analytics.usage_history import DAY, HOUR, History, NodeHistory, Series
-from sloth.analytics.usage_limits import find_eviction_limit, list_eviction_thresholds
+from sloth.analytics.eviction_and_etcd_thresholds import find_eviction_limit, list_eviction_thresholds
+from sloth.analytics.forecast_time_to_limit import forecast_time_to_limit
+from sloth.analytics.parse_usage_history import DAY, HOUR, History, NodeHistory, Series
 from tests.assistant import series
 from tests.assistant.series import NOW
 

@@ -3,11 +3,11 @@
 import pytest
 
 from sloth.errors import SlothError
-from sloth.git.remote import parse_remote
-from sloth.gitops.forges import open_forge
+from sloth.git.parse_remote_url import parse_remote
 from sloth.gitops.manifest_editing import keep_list_order, rewrite_object
+from sloth.gitops.pull_request_api_clients import open_forge
 from sloth.gitops.pull_request_text import END, render_body, replace_plan, sanitize_title
-from sloth.kube.applying.manifests import parse_manifests
+from sloth.kube.applying.parse_manifests import parse_manifests
 from sloth.kube.strategic_merge import strategic_merge
 from sloth.model.spec import GitSpec
 from tests.assistant.repository import isolate

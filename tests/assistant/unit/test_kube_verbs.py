@@ -6,7 +6,7 @@ from sloth.cli.kube.resource_usage import read_node_usage
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.describing.describe_object import describe
-from sloth.testing.kube_request_handlers import Reply
+from sloth.testing.fake_kube_request_handlers import Reply
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_answers import stage
 from tests.assistant.unit.test_diagnosis import healthy, say

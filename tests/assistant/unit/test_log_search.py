@@ -5,8 +5,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from sloth.assistant.tools.toolbox import Toolbox
-from sloth.testing import kube_logs
+from sloth.assistant.tools.run_tool_calls import Toolbox
+from sloth.testing import fake_kube_pod_logs
 from tests.assistant.recorded import Recorded
 from tests.assistant.unit.test_readings import say
 
@@ -28,7 +28,7 @@ def kube(tmp_path_factory):
         for hours, lines in by_age.items():
             at = datetime.now(UTC) - timedelta(hours=hours)
             for pod in made.find("Pod", "web"):
-                kube_logs.write_log_lines(made.state, pod["metadata"]["name"], *lines, namespace="crash", at=at)
+                fake_kube_pod_logs.write_log_lines(made.state, pod["metadata"]["name"], *lines, namespace="crash", at=at)
         yield made
 
 

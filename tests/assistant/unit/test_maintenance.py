@@ -5,16 +5,16 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.analytics import scheduling
-from sloth.analytics.cluster_snapshot import Node, Pod, Snapshot, build_snapshot
+from sloth.analytics import simulate_pod_scheduling
 from sloth.analytics.drain_outages import predict_outages
-from sloth.analytics.restart_outages import predict_restart_outages
-from sloth.cluster.volume_loss import shorten_outages
-from sloth.kube.workloads.owners import Key
-from sloth.model.outage import Join, Leave, Outages, list_rolling_steps, parse_outages
-from sloth.model.volume import Volume
+from sloth.analytics.node_and_pod_model import Node, Pod, Snapshot, build_snapshot
+from sloth.analytics.predict_pod_restart_outages import predict_restart_outages
+from sloth.cluster.predict_volume_loss import shorten_outages
+from sloth.kube.workloads.find_pod_workload import Key
+from sloth.model.local_volume_types import Volume
+from sloth.model.predicted_outage_types import Join, Leave, Outages, list_rolling_steps, parse_outages
 
-COVERS = ("sloth/analytics/drain_outages.py", "sloth/model/outage.py", "sloth/cluster/volume_loss.py")
+COVERS = ("sloth/analytics/drain_outages.py", "sloth/model/predicted_outage_types.py", "sloth/cluster/predict_volume_loss.py")
 
 HOST, POOL = "kubernetes.io/hostname", "sloth.dev/pool"
 GPU = {"key": "gpu", "effect": "NoSchedule"}
@@ -132,8 +132,8 @@ def test_long_lists_are_cut_but_name_all_that_stay_down():
 
 
 def test_the_work_for_a_pod_does_not_grow_with_the_cluster(monkeypatch):
-    tried, find_refusal = [], scheduling._find_node_obstacle
-    monkeypatch.setattr(scheduling, "_find_node_obstacle", lambda *asked: tried.append(1) or find_refusal(*asked))
+    tried, find_refusal = [], simulate_pod_scheduling._find_node_obstacle
+    monkeypatch.setattr(simulate_pod_scheduling, "_find_node_obstacle", lambda *asked: tried.append(1) or find_refusal(*asked))
     names = [f"work-{number}" for number in range(1000)]
     batches = [names[start : start + 250] for start in range(0, 1000, 250)]
     assert len(predict(names, [pod(name, name) for name in names], list_rolling_steps(batches)).workloads) == 1000

@@ -6,11 +6,11 @@ from functools import partial
 
 import pytest
 
-from sloth.assistant.model.chat import MOST_TURNS, ToolUse
-from sloth.assistant.model.settings import Model
+from sloth.assistant.model.choose_llm_and_shared_data import Model
+from sloth.assistant.model.tool_calling_loop import MOST_TURNS, ToolUse
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.model.guessable_secrets import work_for_member
+from sloth.model.mask_guessable_secrets import work_for_member
 from sloth.model.secret import Secret
 from sloth.testing.kube import FakeKube
 from tests.assistant.replay import Raw, Replay, call, call_many, converse, refuse, say, stream

@@ -5,14 +5,14 @@ import asyncio
 import pytest
 import yaml
 
-from sloth.assistant.model import settings
+from sloth.assistant.model import choose_llm_and_shared_data
 from sloth.config.load import load_recorded_spec
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import UsageError
 from sloth.fleet.cluster_sources import ClusterInfo
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.kube import Client
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.testing.kube import FakeKube
 from tests.assistant.replay import open_test_scope
 
@@ -26,10 +26,12 @@ def find(monkeypatch):
     def run(assistant=None, **variables):
         document = yaml.safe_load(render_starter_spec("demo"))
         document["spec"] |= {"assistant": assistant} if assistant else {}
-        monkeypatch.setattr(settings, "load_selected_spec", lambda options: load_recorded_spec(document))
+        monkeypatch.setattr(choose_llm_and_shared_data, "load_selected_spec", lambda options: load_recorded_spec(document))
         for name, value in variables.items():
             monkeypatch.setenv(name, value)
-        return asyncio.run(settings.find_model(Scope(cluster=ClusterInfo("demo", "record"), client=None, options=Options())))
+        return asyncio.run(
+            choose_llm_and_shared_data.find_model(Scope(cluster=ClusterInfo("demo", "record"), client=None, options=Options()))
+        )
 
     return run
 
@@ -101,10 +103,10 @@ def test_wrong_settings_are_refused_without_their_secrets(find, variables):
 def test_cluster_without_a_spec_shares_by_an_annotation(tmp_path):
     async def read():
         async with open_test_scope(kube.connection, tmp_path) as scope:
-            return await settings.find_shared_data(scope)
+            return await choose_llm_and_shared_data.find_shared_data(scope)
 
     with FakeKube() as kube, Client(kube.connection) as client:
         assert asyncio.run(read()) == set()
-        meta = {"name": "kube-system", "annotations": {settings.SHARE_ANNOTATION: "logs, env"}}
+        meta = {"name": "kube-system", "annotations": {choose_llm_and_shared_data.SHARE_ANNOTATION: "logs, env"}}
         client.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": meta})
         assert asyncio.run(read()) == {"logs", "env"}

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.fleet.plans import new_pods
+from sloth.fleet.plans import watch_new_pods
 from tests.assistant.unit import test_diagnosis
 
-COVERS = ("sloth/fleet/plans/new_pods.py",)
+COVERS = ("sloth/fleet/plans/watch_new_pods.py",)
 
 load = test_diagnosis.load
 ENDED = {"terminated": {"exitCode": 1, "reason": "Error"}}
@@ -20,7 +20,7 @@ ENDED = {"terminated": {"exitCode": 1, "reason": "Error"}}
 @pytest.fixture
 def watch(load, monkeypatch):
     """`watch(age, change)` changes the status of a container of that age after the first look. Returns the number of looks."""
-    monkeypatch.setattr(new_pods, "STEADY", 0.2)
+    monkeypatch.setattr(watch_new_pods, "STEADY", 0.2)
     kube = test_diagnosis.healthy(load)
     kube.now += timedelta(hours=1)
     status = kube.find("Pod")[0]["status"]["containerStatuses"][0]
@@ -28,7 +28,9 @@ def watch(load, monkeypatch):
     def run(age, change, rollout=0):
         status["state"] = {"running": {"startedAt": (kube.now - timedelta(seconds=age)).isoformat()}}
         kube.forbidden = lambda target: status.update(change if "/version" in target else {})
-        kube.run(lambda scope: new_pods.watch_new_pods(scope.client, kube.find("Deployment"), time.monotonic() - rollout, 60))
+        kube.run(
+            lambda scope: watch_new_pods.watch_new_pods(scope.client, kube.find("Deployment"), time.monotonic() - rollout, 60)
+        )
         return sum("/pods" in target for _, target in kube.requests)
 
     return run
@@ -46,7 +48,7 @@ def test_a_new_pod_that_keeps_running_passes(watch):
 
 def test_a_slow_rollout_is_watched_longer_within_a_limit(watch, monkeypatch):
     ticks = itertools.count(time.monotonic(), 0.15)
-    monkeypatch.setattr(new_pods, "time", SimpleNamespace(monotonic=ticks.__next__))
+    monkeypatch.setattr(watch_new_pods, "time", SimpleNamespace(monotonic=ticks.__next__))
     assert watch(0, {}, rollout=100) == 6
 
 

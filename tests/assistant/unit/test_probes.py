@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
-from sloth.assistant.diagnosis.explain import diagnose_connection, diagnose_target
-from sloth.assistant.probing import pods
-from sloth.assistant.probing.journal import build_journal_command
-from sloth.assistant.tools.toolbox import Toolbox
+from sloth.assistant.diagnosis.run_diagnosis import diagnose_connection, diagnose_target
+from sloth.assistant.probing import in_container_network_probes
+from sloth.assistant.probing.read_node_journal import build_journal_command
+from sloth.assistant.tools.run_tool_calls import Toolbox
 from tests.assistant.cluster.tasks import make, service
 from tests.assistant.recorded import Recorded
 from tests.assistant.unit.test_diagnosis import inside
@@ -35,7 +35,7 @@ def commands(monkeypatch):
         seen.append(command)
         return 0, f"{SOCKETS}private words"
 
-    monkeypatch.setattr(pods, "_exec_in_container", run)
+    monkeypatch.setattr(in_container_network_probes, "_exec_in_container", run)
     return seen
 
 
@@ -105,7 +105,7 @@ def test_a_real_shell_connects_and_sends_nothing(kube, monkeypatch):
     async def run(client, pod, container, command):
         return run_here(command)
 
-    monkeypatch.setattr(pods, "_exec_in_container", run)
+    monkeypatch.setattr(in_container_network_probes, "_exec_in_container", run)
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = {"clusterIP": "127.0.0.1", "ports": [{"port": server.getsockname()[1]}]}
         kube.find("Service")[0]["spec"] |= address
@@ -141,7 +141,7 @@ def test_a_pod_may_lack_a_shell_but_must_not_hang(kube, monkeypatch, hangs, verd
             raise TimeoutError
         return 127, ""
 
-    monkeypatch.setattr(pods, "_exec_in_container", run)
+    monkeypatch.setattr(in_container_network_probes, "_exec_in_container", run)
     data = ask_about_unprobed_port(kube)
     assert data["verdict"] == verdict
     assert any("listening ports" in each for each in data["not_checked"])

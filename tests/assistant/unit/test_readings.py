@@ -2,11 +2,11 @@
 
 import pytest
 
-from sloth.assistant.conversation import Memory, answer_question
-from sloth.assistant.english.grammar import parse_sentence
-from sloth.assistant.english.rules import EXAMPLES, RULES
+from sloth.assistant.answer_one_question import Memory, answer_question
+from sloth.assistant.english.all_rules_and_examples import EXAMPLES, RULES
+from sloth.assistant.english.match_sentence_to_rules import parse_sentence
 from sloth.assistant.intents.did_you_mean import UnparsedSentenceError
-from sloth.assistant.intents.question import Question
+from sloth.assistant.intents.question_context import Question
 from sloth.errors import UsageError
 from tests.assistant.clusters import container, node
 from tests.assistant.recorded import Recorded

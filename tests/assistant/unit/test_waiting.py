@@ -5,14 +5,14 @@ import threading
 
 import pytest
 
-from sloth.assistant import progress
-from sloth.assistant.diagnosis import machines
+from sloth.assistant import step_progress_and_timeouts
+from sloth.assistant.diagnosis import diagnose_machines_over_ssh
 from sloth.cli.ask_dialogue import Dialogue
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.engine.script_runner import Kept
-from sloth.fleet.scope import Scope
-from sloth.model.options import Options
-from sloth.model.user import User
+from sloth.fleet.request_scope import Scope
+from sloth.model.common_command_options import Options
+from sloth.model.user_interaction import User
 from sloth.operations.health import actions
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_diagnosis import healthy, say
@@ -33,7 +33,7 @@ def release(monkeypatch):
         return [], [], []
 
     monkeypatch.setattr(Scope, "reaches_nodes", True)
-    monkeypatch.setattr(machines, "diagnose_machines", hang)
+    monkeypatch.setattr(diagnose_machines_over_ssh, "diagnose_machines", hang)
     monkeypatch.setattr(actions, "check_cluster", hang)
     yield released
     released.set()
@@ -41,7 +41,7 @@ def release(monkeypatch):
 
 @pytest.mark.parametrize("question", ["what is wrong", "is the cluster healthy"])
 def test_machines_that_hang_are_named_as_not_checked(load, release, monkeypatch, question):
-    monkeypatch.setattr(progress, "MACHINE_SECONDS", 0.05)
+    monkeypatch.setattr(step_progress_and_timeouts, "MACHINE_SECONDS", 0.05)
     answer = say(healthy(load), question)
     assert answer.data["verdict"] == "unknown" and not answer.data.get("healthy")
     assert "Not checked: the machines (the check over SSH timed out" in answer.text
@@ -54,9 +54,9 @@ def test_only_a_terminal_sees_the_step(load, release, monkeypatch, is_terminal):
             if text.startswith("Checking the machines"):
                 release.set()
 
-    monkeypatch.setattr(progress, "MACHINE_SECONDS", 60 if is_terminal else 0.1)
-    monkeypatch.setattr(progress, "QUIET_SECONDS", 0.01)
-    monkeypatch.setattr(progress, "REPEAT_SECONDS", 0.02)
+    monkeypatch.setattr(step_progress_and_timeouts, "MACHINE_SECONDS", 60 if is_terminal else 0.1)
+    monkeypatch.setattr(step_progress_and_timeouts, "QUIET_SECONDS", 0.01)
+    monkeypatch.setattr(step_progress_and_timeouts, "REPEAT_SECONDS", 0.02)
     monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
     dialogue = Dialogue(Options(user=Watcher()), "", None, "", "intents")
     healthy(load).run(lambda scope: dialogue._ask("what is wrong", scope))
@@ -77,9 +77,9 @@ def test_one_hanging_node_is_named_and_not_taken_for_dead(monkeypatch, tmp_path,
         return []
 
     monkeypatch.setattr(Kept, "run", hang)
-    monkeypatch.setattr(machines, "NODE_SECONDS", 1)
+    monkeypatch.setattr(diagnose_machines_over_ssh, "NODE_SECONDS", 1)
     try:
-        causes, *_ = machines.diagnose_machines(world.options, api=True)
+        causes, *_ = diagnose_machines_over_ssh.diagnose_machines(world.options, api=True)
     finally:
         released.set()
     silent = [cause for cause in causes if cause.code in ("node-silent", "quorum-lost")]

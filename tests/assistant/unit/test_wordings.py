@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.assistant.english.grammar import MAX_SENTENCE_LENGTH, find_similar_examples, parse_sentence
-from sloth.assistant.english.rules import EXAMPLES, RULES
-from sloth.assistant.intents.handlers import INTENTS
+from sloth.assistant.english.all_rules_and_examples import EXAMPLES, RULES
+from sloth.assistant.english.match_sentence_to_rules import MAX_SENTENCE_LENGTH, find_similar_examples, parse_sentence
+from sloth.assistant.intents.handler_table import INTENTS
 
 ALL_EXAMPLES = [each for group in EXAMPLES.values() for each in group]
 

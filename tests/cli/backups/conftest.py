@@ -12,14 +12,14 @@ from contextlib import ExitStack
 import pytest
 
 from sloth import registry
-from sloth.backup import node_files
+from sloth.backup import install_node_programs
 from sloth.backup.names import MARK
+from sloth.backup.remove_systemd_timer import OWN, UNITS
 from sloth.backup.scripts import BASES, LIST_SENT, REPLACED_IN_ETCD, RUN, SPOOL
 from sloth.backup.state_entries import with_keys
-from sloth.backup.timer import OWN, UNITS
 from sloth.kube import Client
-from sloth.runtime import api_transport
-from sloth.runtime.spec import data_root
+from sloth.runtime import kube_transport_for_phases
+from sloth.runtime.load_spec_and_state import data_root
 from sloth.ssh import download
 from sloth.testing.kube import FakeKube
 from tests.backup_job import BackupJob
@@ -106,7 +106,7 @@ class Shop:
 
 def _listens():
     with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", node_files.VOLUMES_PORT)) == 0
+        return probe.connect_ex(("127.0.0.1", install_node_programs.VOLUMES_PORT)) == 0
 
 
 @pytest.fixture(autouse=True)
@@ -159,11 +159,11 @@ def shop(world, sloth, monkeypatch, tmp_path):
             (r"sh -c '# Restores a snapshot.*", lambda *_: "revision=42 hash=123456 keys=9"),
         ]
         monkeypatch.setattr(restore_flow, "HANDLERS", [*handlers, *restore_flow.HANDLERS])
-        monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: Transport())
+        monkeypatch.setattr(kube_transport_for_phases, "KubeTransport", lambda *_, **__: Transport())
         let_toys_unpack(monkeypatch)
         monkeypatch.setattr(download, "Connector", Connector)
-        monkeypatch.setattr(node_files, "VOLUMES_PORT", free_port())
-        monkeypatch.setattr("sloth.files.mounts.list_mounts", lambda: [(made.place.resolve(), "nfs4")])
+        monkeypatch.setattr(install_node_programs, "VOLUMES_PORT", free_port())
+        monkeypatch.setattr("sloth.files.detect_network_file_system.list_mounts", lambda: [(made.place.resolve(), "nfs4")])
         made.configure()
         with monkeypatch.context() as patch:
             patch.setattr("sloth.phases.backup.schedule.generate_backup_keys", lambda _cluster: keys())

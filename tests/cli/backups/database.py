@@ -4,8 +4,8 @@ import shlex
 import signal
 import time
 
+from sloth.backup.remove_systemd_timer import UNITS
 from sloth.backup.scripts import RUN
-from sloth.backup.timer import UNITS
 from tests.cli.backups.test_labelled_claims import add_claim
 from tests.postgres_server import Postgres
 

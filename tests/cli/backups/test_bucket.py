@@ -3,11 +3,15 @@
 import pytest
 
 from sloth.backup.storage import open_location
-from sloth.object_store.url import parse_url
+from sloth.object_store.parse_state_url import parse_url
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 
-COVERS = ("sloth/backup/bucket_protection.py", "sloth/backup/original_versions.py", "sloth/object_store/versioning.py")
+COVERS = (
+    "sloth/backup/check_bucket_delete_protection.py",
+    "sloth/backup/find_original_bucket_versions.py",
+    "sloth/object_store/versioning.py",
+)
 
 pytestmark = pytest.mark.needs("openssl", "jq")
 

@@ -9,16 +9,16 @@ import pytest
 
 from sloth.fleet import ClusterManager
 from sloth.fleet.plans import dry_runs
-from sloth.fleet.plans.commands import insert_options
-from sloth.model.options import Options
-from sloth.runtime.spec import data_root
+from sloth.fleet.plans.run_sloth_subprocess import insert_options
+from sloth.model.common_command_options import Options
+from sloth.runtime.load_spec_and_state import data_root
 from sloth.web.runs.launcher import Launcher
 from tests.cli.backups.database import CLAIM
 from tests.cli.backups.test_labelled_claims import add_claim
 from tests.cli.backups.test_wal import database, stack, unstarted  # noqa: F401  fixtures
 from tests.web.site import serve
 
-COVERS = ("sloth/fleet/plans/app_restore.py", "sloth/web/routes/application_tabs.py")
+COVERS = ("sloth/fleet/plans/app_restore.py", "sloth/web/routes/app_graphs_variables_data.py")
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
 

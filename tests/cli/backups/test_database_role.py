@@ -8,7 +8,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from sloth.applications.dump_import import DumpLoader, detect_format
+from sloth.applications.import_postgres_dump import DumpLoader, detect_format
 from sloth.applications.postgres import AS_SUPERUSER, Primary, create_extensions, render_database
 from sloth.errors import KubernetesError, UsageError
 from tests.cli.backups.test_postgres import COPY, list_copies, read_base
@@ -17,7 +17,7 @@ from tests.postgres_server import Postgres, show_released
 AS_OWNER = Primary("db-0").as_owner
 COVERS = (
     "sloth/applications/postgres.py",
-    "sloth/applications/dump_import.py",
+    "sloth/applications/import_postgres_dump.py",
     "addons/postgres",
     "sloth/backup/copy_postgres.sh",
 )

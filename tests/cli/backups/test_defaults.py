@@ -2,10 +2,10 @@
 
 import pytest
 
+from sloth.backup.remove_systemd_timer import OWN, UNITS
 from sloth.backup.retention import DAY
 from sloth.backup.storage import open_location
-from sloth.backup.timer import OWN, UNITS
-from sloth.object_store.url import parse_url
+from sloth.object_store.parse_state_url import parse_url
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 
@@ -13,7 +13,7 @@ COVERS = (
     "sloth/backup/prune.sh",
     "sloth/backup/send_folder.sh",
     "sloth/backup/send_s3.sh",
-    "sloth/config/backup_schedule.py",
+    "sloth/config/default_backup_schedule.py",
     "sloth/phases/backup/schedule.py",
 )
 

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from sloth.backup import node_files, scripts
-from sloth.backup.timer import OWN
+from sloth.backup import install_node_programs, scripts
+from sloth.backup.remove_systemd_timer import OWN
 from tests.cli.backups.database import Database
 from tests.cli.backups.test_consistency import write_after_live_copy
 from tests.cli.backups.test_older_programs import read_released
@@ -89,7 +89,12 @@ def test_manual_backup_stores_the_base_backup_of_a_database(shop, data, configur
 
 
 def test_cluster_of_the_last_release_is_backed_up_by_hand_and_by_its_timer(shop, world, data, folder, aws):  # noqa: F811
-    values = {"KUBECTL": "toy kubectl", "PORT": str(node_files.VOLUMES_PORT), "ADDRESS": "127.0.0.1", "ABSENT": "absent"}
+    values = {
+        "KUBECTL": "toy kubectl",
+        "PORT": str(install_node_programs.VOLUMES_PORT),
+        "ADDRESS": "127.0.0.1",
+        "ABSENT": "absent",
+    }
     values |= {"NODE": "work-1", "URL": f"{aws.url}/{BUCKET}/shop"}
     programs = [("cp-1", "send", "send_s3.sh"), ("cp-1", "volumes", "copy_volumes.sh"), ("work-1", "serve", "serve_volume.sh")]
     for node, name, source in programs:

@@ -7,11 +7,11 @@ import pytest
 from sloth.backup.last_drill import get_last_drill
 from sloth.backup.state_entries import get_keyring
 from sloth.errors import ConnectError, MachinesError, StepError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.backup.drill import action, drill_cluster
 from sloth.operations.backup.drill.drill_cluster import DrillCluster
 from sloth.operations.backup.drill.result import Check
-from sloth.runtime.spec import state_of
+from sloth.runtime.load_spec_and_state import state_of
 
 COVERS = ("sloth/operations/backup/drill", "sloth/operations/backup/command_drill.py", "sloth/backup/last_drill.py")
 

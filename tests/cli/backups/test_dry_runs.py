@@ -9,15 +9,15 @@ from tests.cli.volumes.conftest import run_shell
 from tests.unit.commands import restore_flow
 
 COVERS = (
-    "sloth/runtime/destructive_commands.py",
-    "sloth/runtime/partial_dry_run.py",
+    "sloth/runtime/destructive_command_dry_run.py",
+    "sloth/runtime/dry_run_until_first_change.py",
     "sloth/operations/backup/action_prune.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/operations/backup/command_prune.py",
     "sloth/operations/backup/command_restore.py",
     "sloth/operations/volumes",
-    "sloth/model/dry_run.py",
-    "sloth/cluster/volume_loss.py",
+    "sloth/model/dry_run_report.py",
+    "sloth/cluster/predict_volume_loss.py",
 )
 
 # The command, and words that its dry run must print.
@@ -64,7 +64,7 @@ def rehearse(shop, sloth, monkeypatch):
     shop.claim("orders")
     own = [(r"(du -sxk|at=.*; df -Pk) .*", run_shell), (r".*; grep -qF .*/authorized_keys", lambda *_: 1)]
     monkeypatch.setattr(restore_flow, "HANDLERS", [*own, *restore_flow.HANDLERS])
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda _options: shop.storage.client.connection)
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda _options: shop.storage.client.connection)
     assert sloth("tenants", "create", "old").exit_code == 0
     assert sloth("backup", "create", "--volumes").exit_code == 0
     answer_questions(monkeypatch, pytest.fail)

@@ -9,16 +9,16 @@ from contextlib import ExitStack
 import pytest
 
 from sloth.applications.application import Application
-from sloth.applications.dump_import import DumpLoader, detect_format
+from sloth.applications.import_postgres_dump import DumpLoader, detect_format
 from sloth.applications.postgres import Primary
 from sloth.cli.app.psql import open_database
 from sloth.errors import UsageError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.spec import AddonSpec
 from tests.kube.workloads.conftest import eventually
 from tests.postgres_server import Postgres
 
-COVERS = ("sloth/applications/dump_import.py", "sloth/cli/app/psql.py")
+COVERS = ("sloth/applications/import_postgres_dump.py", "sloth/cli/app/psql.py")
 SOURCE = """
 create role shop; create schema shop authorization shop;
 create table shop.orders (id serial primary key, note text); alter table shop.orders owner to shop;

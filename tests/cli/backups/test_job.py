@@ -9,7 +9,7 @@ from sloth.backup.catalogue import catalogue
 from sloth.backup.storage import BucketLocation, DirectoryLocation
 from sloth.errors import ConnectError, StateError
 from sloth.runtime.backup_job import BackupJobFollower
-from sloth.ssh import command_reader
+from sloth.ssh import read_remote_command_output
 from tests.cli.conftest import next_command
 from tests.kube.workloads.conftest import eventually
 from tests.unit.backup.material import forge_backup, keys
@@ -79,7 +79,7 @@ def test_relayed_job_ends_with_the_command_and_releases_its_workloads(shop, slot
 def test_relayed_copy_survives_the_loss_of_each_answer(shop, data, monkeypatch):
     hide_place(shop)
     (shop.claim("db") / "rows").write_bytes(os.urandom(150_000))
-    read_once, calls = command_reader.Reader.read_once, []
+    read_once, calls = read_remote_command_output.Reader.read_once, []
 
     def lose_every_other(self, *words):
         calls.append(read_once(self, *words))
@@ -87,8 +87,8 @@ def test_relayed_copy_survives_the_loss_of_each_answer(shop, data, monkeypatch):
             raise ConnectError("connect/lost", "cut", hint="sloth status")
         return calls[-1]
 
-    monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
-    monkeypatch.setattr(command_reader.Reader, "read_once", lose_every_other)
+    monkeypatch.setattr("sloth.net.retry_node_transfer._PAUSE", 0)
+    monkeypatch.setattr(read_remote_command_output.Reader, "read_once", lose_every_other)
     assert data("backup create --volumes")["volumes"][0]["unpacked"] >= 150_000
     assert data("backup verify")["state"] == "whole"
     assert not list((shop.folder / "other").glob("shop-*"))

@@ -5,18 +5,22 @@ from fnmatch import fnmatchcase
 
 import pytest
 
+from sloth.backup.append_only_bucket_policy import build_policy
 from sloth.backup.catalogue import remove_unfinished
 from sloth.backup.names import is_kept_volume_file
 from sloth.backup.scripts import SIGNING_KEY
 from sloth.backup.storage import DirectoryLocation
-from sloth.backup.upload_policy import build_policy
 from sloth.errors import ConnectError, StateError
-from sloth.object_store.url import parse_url
-from sloth.ssh.command_reader import Reader
+from sloth.object_store.parse_state_url import parse_url
+from sloth.ssh.read_remote_command_output import Reader
 from tests.search.volumes import test_cases
 from tests.search.volumes.test_cases import REPLACE
 
-COVERS = ("sloth/cluster/keep_volumes.py", "sloth/runtime/volume_backup_job.py", "sloth/phases/volumes/kept_volumes.py")
+COVERS = (
+    "sloth/cluster/back_up_replaced_node_volumes.py",
+    "sloth/runtime/back_up_single_volume.py",
+    "sloth/phases/volumes/restore_on_replacement_nodes.py",
+)
 
 pytestmark = pytest.mark.needs("openssl", "jq")
 shop = test_cases.shop
@@ -54,7 +58,7 @@ def test_copy_of_a_node_outside_the_mesh_survives_the_loss_of_each_answer(shop, 
     with monkeypatch.context() as patch:
         patch.setattr(DirectoryLocation, "store_stream", refuse)
         assert "state/disk-full" in shop.run(REPLACE).output and shop.disk("work-2") == old
-    monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
+    monkeypatch.setattr("sloth.net.retry_node_transfer._PAUSE", 0)
     monkeypatch.setattr(Reader, "read_once", lose_every_other)
     done = shop.run(REPLACE)
     assert done.exit_code == 0 and "passes through this computer" in done.output, done.output

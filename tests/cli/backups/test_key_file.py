@@ -10,28 +10,28 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from sloth.backup.keys import generate_backup_keys
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
 from sloth.backup.state_entries import get_keyring, with_merged_keys
 from sloth.backup.storage import DirectoryLocation
-from sloth.contracts import ssh_config
-from sloth.model.public_key import strip_key_comment
-from sloth.model.record import Record
+from sloth.contracts import read_user_ssh_config
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.phases import host_setup
-from sloth.runtime.operator_keys import unlock_key
+from sloth.model.strip_ssh_key_comment import strip_key_comment
+from sloth.phases import apply_custom_host_setup
+from sloth.runtime.find_backup_unlock_keys import unlock_key
 from sloth.ssh.keys import KeyFile, generate_key_pair
-from sloth.state import crypt
+from sloth.state import aes_gcm_file_format
 from sloth.state.backup_key_file import open_with_passphrase, open_with_ssh_key, parse_key_file, update_key_file
 from tests.search.volumes.shop import Shop
 from tests.unit.backup.material import keys
 
 COVERS = (
     "sloth/state/backup_key_file.py",
-    "sloth/cluster/takeover/backup_keys.py",
-    "sloth/runtime/operator_keys.py",
+    "sloth/cluster/takeover/fetch_backup_keys.py",
+    "sloth/runtime/find_backup_unlock_keys.py",
     "sloth/runtime/backup_export.py",
-    "sloth/runtime/state_sync/backup_keys.py",
-    "sloth/runtime/state_sync/control_plane_pins.py",
+    "sloth/runtime/state_sync/store_keys_beside_backups.py",
+    "sloth/runtime/state_sync/pin_control_plane_in_lock.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")
@@ -90,9 +90,9 @@ def forge(shop, *ring):
 
 @pytest.fixture
 def shop(monkeypatch):
-    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)
-    monkeypatch.setattr(ssh_config, "_find_account_home", lambda: str(Path.home()))
-    monkeypatch.setattr(host_setup, "has_setup", lambda *_: False)  # toy hosts have none
+    monkeypatch.setattr(aes_gcm_file_format, "_SCRYPT_COST", 1 << 4)
+    monkeypatch.setattr(read_user_ssh_config, "_find_account_home", lambda: str(Path.home()))
+    monkeypatch.setattr(apply_custom_host_setup, "has_setup", lambda *_: False)  # toy hosts have none
     with Shop() as made:
         assert Path.home().is_relative_to(made.home)
         put_key(OWNER)

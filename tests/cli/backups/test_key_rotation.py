@@ -6,32 +6,32 @@ from dataclasses import asdict, replace
 
 import pytest
 
+from sloth.backup.authenticate_files_with_hmac import with_seal
+from sloth.backup.generate_keys_and_sign import append_signature, compute_fingerprint
 from sloth.backup.inventory_file import StoredInventory, write_inventory
-from sloth.backup.keys import append_signature, compute_fingerprint
-from sloth.backup.lineage import Lineage
+from sloth.backup.remove_systemd_timer import OWN, UNITS
 from sloth.backup.scripts import CERTIFICATE
-from sloth.backup.seal import with_seal
 from sloth.backup.state_entries import get_current_keys, get_keyring
 from sloth.backup.storage import DirectoryLocation
-from sloth.backup.timer import OWN, UNITS
+from sloth.backup.track_restore_lineage import Lineage
 from sloth.health.backups import TIMER_PROBE, check_timer
-from sloth.health.cluster_view import View
-from sloth.model.facts import Facts
+from sloth.health.rule_input_types import View
+from sloth.model.node_inspection_facts import Facts
 from sloth.runtime.backup_export import find_export_gap
 from tests.unit.backup.material import forge_backup, keys, list_opened
 from tests.unit.commands import toy_state
 
 COVERS = (
-    "sloth/runtime/backup_trust.py",
+    "sloth/runtime/refuse_forged_backups.py",
     "sloth/runtime/backup_export.py",
     "sloth/phases/backup/key.py",
-    "sloth/operations/certificates/phase_backup_key.py",
+    "sloth/operations/certificates/phase_rotate_backup_key.py",
     "sloth/backup/key_rotation.py",
     "sloth/backup/manifest_trust.py",
-    "sloth/backup/seal.py",
-    "sloth/backup/keys.py",
+    "sloth/backup/authenticate_files_with_hmac.py",
+    "sloth/backup/generate_keys_and_sign.py",
     "sloth/backup/pruning.py",
-    "sloth/operations/state/rollback_keys.py",
+    "sloth/operations/state/keep_new_keys_on_rollback.py",
     "sloth/operations/certificates/actions.py",
     "sloth/health/backups.py",
 )

@@ -9,24 +9,24 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.backup.catalogue import catalogue, choose_backup, find_backup
+from sloth.backup.generate_keys_and_sign import append_signature
 from sloth.backup.integrity import list_intact_volume_backups
-from sloth.backup.keys import append_signature
-from sloth.backup.lineage import read_lineages, start_lineage, store_lineage, with_lineage
 from sloth.backup.pruning import plan_pruning
 from sloth.backup.state_entries import UnfinishedRestore, get_initial_lineage, record_after_delete, with_keys
 from sloth.backup.storage import DirectoryLocation
+from sloth.backup.track_restore_lineage import read_lineages, start_lineage, store_lineage, with_lineage
 from sloth.cluster.volume_restore.backup_choice import read_volume_backups_at
 from sloth.errors import SlothError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from tests.unit.backup.material import keys
 from tests.unit.commands import toy_state
 from tests.unit.commands.restore_flow import LINEAGE
 
 COVERS = (
-    "sloth/backup/lineage.py",
-    "sloth/backup/newest.py",
+    "sloth/backup/track_restore_lineage.py",
+    "sloth/backup/choose_most_current_backup.py",
     "sloth/backup/pruning.py",
-    "sloth/operations/backup/phase_lineage.py",
+    "sloth/operations/backup/phase_start_new_backup_lineage.py",
     "sloth/operations/backup/prune_unattended.py",
 )
 

@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.operations.backup import longhorn as guard
+from sloth.operations.backup import check_longhorn_restore_risks as guard
 from tests.longhorn import FUTURE, Longhorn
 
-COVERS = ("sloth/operations/backup/longhorn.py",)
+COVERS = ("sloth/operations/backup/check_longhorn_restore_risks.py",)
 
 pytestmark = pytest.mark.needs("openssl")
 

@@ -7,15 +7,19 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.volume_restore import clients
-from sloth.cluster.volume_restore.request import ClaimResult
-from sloth.health.observation import Observation, Site, Visit
+from sloth.cluster.volume_restore import restart_database_clients
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult
+from sloth.health.app_observation_types import Observation, Site, Visit
 from sloth.kube import Client
 from sloth.testing.kube import FakeKube
 from tests.cli.backups.database import CLAIM
 from tests.cli.backups.test_wal import database, stack, unstarted  # noqa: F401
 
-COVERS = ("sloth/cluster/volume_restore/clients.py", "sloth/cluster/volume_loss.py", "sloth/operations/recover/actions.py")
+COVERS = (
+    "sloth/cluster/volume_restore/restart_database_clients.py",
+    "sloth/cluster/predict_volume_loss.py",
+    "sloth/operations/recover/actions.py",
+)
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
 RESTORE = f"sloth volumes restore {CLAIM}"
@@ -77,15 +81,17 @@ def resume(monkeypatch):
     with FakeKube() as server, Client(server.connection) as client:
         spec = SimpleNamespace(addons=[SimpleNamespace(name="site", namespace="default", has_domain=True)])
         context = SimpleNamespace(run=lambda *_: None, cluster=lambda **_: None, loaded=SimpleNamespace(spec=spec))
-        monkeypatch.setattr(clients, "query_api", lambda _context, _cluster, _title, read: read(client))
-        monkeypatch.setattr(clients, "_CHECK_PAUSE", 0)
-        monkeypatch.setattr(clients, "_ROLLOUT_SECONDS", 0.1)
+        monkeypatch.setattr(restart_database_clients, "query_api", lambda _context, _cluster, _title, read: read(client))
+        monkeypatch.setattr(restart_database_clients, "_CHECK_PAUSE", 0)
+        monkeypatch.setattr(restart_database_clients, "_ROLLOUT_SECONDS", 0.1)
 
         def run(*seen, result=MOVED, is_ready=True):
             add_deployment(client, "site", "db", is_ready=is_ready)
             left = list(seen)
-            monkeypatch.setattr(clients, "observe_applications", lambda *_: {"site": left.pop(0) if left[1:] else left[0]})
-            lines, errors = clients.restart_database_clients(context, [result])
+            monkeypatch.setattr(
+                restart_database_clients, "observe_applications", lambda *_: {"site": left.pop(0) if left[1:] else left[0]}
+            )
+            lines, errors = restart_database_clients.restart_database_clients(context, [result])
             return lines, [error.code for error in errors]
 
         yield run

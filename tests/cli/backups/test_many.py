@@ -7,16 +7,16 @@ from collections import Counter
 
 import pytest
 
-from sloth.backup.keys import append_signature
+from sloth.backup.generate_keys_and_sign import append_signature
 from sloth.backup.names import build_backup_name
 from sloth.backup.retention import HOUR
 from sloth.backup.storage import DirectoryLocation
 from tests.unit.backup.material import keys
 
 COVERS = (
-    "sloth/backup/search.py",
-    "sloth/backup/recent.py",
-    "sloth/backup/inventory.py",
+    "sloth/backup/read_only_needed_backups.py",
+    "sloth/backup/read_newest_for_status.py",
+    "sloth/backup/detect_vanished_backups.py",
     "sloth/cluster/volume_restore/backup_choice.py",
 )
 

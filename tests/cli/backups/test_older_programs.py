@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup import node_files, scripts
+from sloth.backup import install_node_programs, scripts
 from sloth.backup.names import MARK
-from sloth.backup.timer import OWN, SEND
+from sloth.backup.remove_systemd_timer import OWN, SEND
 from tests.tools import missing
 
-COVERS = ("sloth/backup/node_files.py", "sloth/backup/scripts.py", "sloth/operations/backup/phase_create.py")
+COVERS = ("sloth/backup/install_node_programs.py", "sloth/backup/scripts.py", "sloth/operations/backup/phase_create.py")
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
 RELEASES = {"0.2.0": "be9a9850c", "0.3.0": "a13c5b60d", "0.5.0": "f8e909c17"}
@@ -45,7 +45,12 @@ def test_schedule_keeps_its_location_and_selection_after_a_manual_backup(shop, w
     shop.claim("cache")
     shop.configure(schedule="@daily", volumes={"exclude": ["*/cache"]})
     data("up")
-    values = {"KUBECTL": "toy kubectl", "PORT": str(node_files.VOLUMES_PORT), "ADDRESS": "127.0.0.1", "ABSENT": "absent"}
+    values = {
+        "KUBECTL": "toy kubectl",
+        "PORT": str(install_node_programs.VOLUMES_PORT),
+        "ADDRESS": "127.0.0.1",
+        "ABSENT": "absent",
+    }
     for node, programs in PROGRAMS.items():
         for name, source in programs.items():
             text = read_released(release, source, NODE=node, FOLDER=str(shop.place), MARK=MARK, **values)

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.control_plane_storage import STORED, build_listing_command
-from sloth.backup.recent import read_recent_backups
+from sloth.backup.read_newest_for_status import read_recent_backups
+from sloth.backup.remove_systemd_timer import OWN, UNITS
 from sloth.backup.scripts import render_local_storage_script
-from sloth.backup.timer import OWN, UNITS
 from sloth.config.load import load
 from tests.cli.backups.conftest import SERVER_UNIT
 
@@ -17,7 +17,7 @@ COVERS = (
     "sloth/backup/control_plane_storage.py",
     "sloth/backup/on_control_plane.sh",
     "sloth/backup/sloth-backup-room.service",
-    "sloth/runtime/backup_location.py",
+    "sloth/runtime/open_backup_location.py",
 )
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.applications.credentials import ACCOUNTS, list_accounts, revoke_tokens
-from sloth.backup import cluster_keys, project_keys
-from sloth.backup.cluster_keys import (
+from sloth.applications.issue_and_revoke_access_tokens import ACCOUNTS, list_accounts, revoke_tokens
+from sloth.backup import read_ca_and_key_digests, rotate_restored_signing_keys
+from sloth.backup.read_ca_and_key_digests import (
     AUTHORITIES,
     JOIN_TOKENS,
     PUBLISHED_AUTHORITIES,
@@ -19,8 +19,8 @@ from sloth.backup.cluster_keys import (
 )
 from sloth.errors import StepError
 from sloth.kube import ApiError
-from sloth.micro.gateway.tokens import create_key, public_jwks
-from sloth.micro.routes import JWT_ANNOTATION, PROJECT_LABEL
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks
+from sloth.micro.route_types_and_checks import JWT_ANNOTATION, PROJECT_LABEL
 from sloth.model.secret import Secret
 from sloth.operations.backup.phase_restore import FinishRestore, RestoreData
 from sloth.operations.certificates import actions, flow
@@ -30,10 +30,10 @@ from tests.unit.commands import restore_flow
 from tests.unit.k3s_family.clusters import K3S
 
 COVERS = (
-    "sloth/operations/backup/replaced_keys.py",
-    "sloth/backup/cluster_keys.py",
-    "sloth/backup/revocations.py",
-    "sloth/backup/project_keys.py",
+    "sloth/operations/backup/revoke_old_keys_after_restore.py",
+    "sloth/backup/read_ca_and_key_digests.py",
+    "sloth/backup/revocations_after_restore.py",
+    "sloth/backup/rotate_restored_signing_keys.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")
@@ -250,7 +250,7 @@ def test_signing_key_that_cannot_be_replaced_is_an_error_after_the_restore(world
     add_signing_key(shop.storage.client, "shop")
     data("backup create")
     world.machines.destroy()
-    monkeypatch.setattr(project_keys, "_replace_secret", refuse)
+    monkeypatch.setattr(rotate_restored_signing_keys, "_replace_secret", refuse)
     code, document = envelope("backup", "restore", "--yes")
     (error,) = document["errors"]
     assert code and document["data"]["from"]
@@ -281,7 +281,7 @@ def test_damaged_archive_keeps_its_error(world, shop, back_up, envelope):
 
 
 def test_newest_revision_counts_wherever_blocks_end(monkeypatch):
-    monkeypatch.setattr(cluster_keys, "_BLOCK", 200)
+    monkeypatch.setattr(read_ca_and_key_digests, "_BLOCK", 200)
     entries = write_entry(3, OLD) + write_entry(9, NEW) + write_entry(4, OLD)
     for padding in range(200):
         assert read_snapshot_key_entries(io.BytesIO(bytes(padding) + entries)) == {PUBLISHED_AUTHORITIES: NEW.encode()}

@@ -10,15 +10,15 @@ import time
 
 import pytest
 
-from sloth.backup import node_files, scripts
+from sloth.backup import install_node_programs, scripts
 from sloth.backup.catalogue import catalogue
-from sloth.backup.keys import append_signature
+from sloth.backup.generate_keys_and_sign import append_signature
 from sloth.backup.manifest import split_signature
+from sloth.backup.remove_systemd_timer import OWN, UNITS
 from sloth.backup.state_entries import with_installed_schedule
 from sloth.backup.storage import DirectoryLocation
-from sloth.backup.timer import OWN, UNITS
-from sloth.health.metrics import BACKUP_PROBE, CLAIMS_PROBE
-from sloth.model.facts import Facts
+from sloth.health.prometheus_gauges import BACKUP_PROBE, CLAIMS_PROBE
+from sloth.model.node_inspection_facts import Facts
 from sloth.operations.backup.metrics_reporting import format_backup_status
 from tests.cli.backups.conftest import SERVER_UNIT
 from tests.cli.volumes.conftest import HOSTNAME, affinity
@@ -31,11 +31,11 @@ COVERS = (
     "sloth/phases/backup/schedule.py",
     "sloth/operations/backup/action_schedule.py",
     "sloth/operations/backup/command_schedule.py",
-    "sloth/operations/backup/phase_schedule.py",
+    "sloth/operations/backup/phase_read_timer_status.py",
     "sloth/operations/backup/metrics_reporting.py",
-    "sloth/operations/backup/phase_uploaded_backups.py",
-    "sloth/backup/timer.py",
-    "sloth/backup/node_files.py",
+    "sloth/operations/backup/phase_list_uploaded_backups.py",
+    "sloth/backup/remove_systemd_timer.py",
+    "sloth/backup/install_node_programs.py",
     "sloth/backup/scripts.py",
     "sloth/backup/backup.sh",
     "sloth/backup/copy_volumes.sh",
@@ -169,7 +169,7 @@ def test_worker_answers_only_a_fresh_signed_request_for_itself(shop, worker):
         return append_signature(f"sloth-volume {node} {int(time.time()) - age} {path}\n".encode(), keys().signing_key)
 
     def ask(request):
-        with socket.create_connection(("127.0.0.1", node_files.VOLUMES_PORT), timeout=60) as connection:
+        with socket.create_connection(("127.0.0.1", install_node_programs.VOLUMES_PORT), timeout=60) as connection:
             connection.sendall(request)
             connection.shutdown(socket.SHUT_WR)
             with connection.makefile("rb") as answer:
@@ -198,7 +198,10 @@ def test_label_of_another_node_hides_no_volume(shop, worker, data):
 def test_node_that_never_ends_costs_neither_the_snapshot_nor_a_manual_backup(shop, worker, world, data):
     shop.claim("orders")
     host = world.host("cp-1")
-    host.write(node_files.COPY_VOLUMES, host.text(node_files.COPY_VOLUMES).replace("max_silence=3600", "max_silence=1"))
+    host.write(
+        install_node_programs.COPY_VOLUMES,
+        host.text(install_node_programs.COPY_VOLUMES).replace("max_silence=3600", "max_silence=1"),
+    )
     (shop.folder / "work-1/own/pack").write_text(f"until [ -e {shop.folder}/go ]; do sleep 0.1; done")
     shop.stack.callback((shop.folder / "go").touch)
     shop.add_program("toy", f"TAKEN=1 sh {shop.site.program} >&2 && cat {shop.folder}/objects.json")

@@ -7,7 +7,7 @@ import pytest
 from tests.cli.backups.test_labelled_claims import add_claim
 
 COVERS = (
-    "sloth/phases/backup_claims.py",
+    "sloth/phases/list_pvcs_for_backup.py",
     "sloth/backup/select_volumes.jq",
     "sloth/health/backups.py",
     "sloth/operations/backup/action_create.py",

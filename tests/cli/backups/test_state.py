@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.keys import append_signature, generate_backup_keys
+from sloth.backup.generate_keys_and_sign import append_signature, generate_backup_keys
 from sloth.backup.names import MARK, parse_backup_time
 from sloth.backup.state_entries import with_keys
 from sloth.backup.storage import DirectoryLocation
@@ -27,11 +27,11 @@ COVERS = (
     "sloth/operations/backup/action_verify.py",
     "sloth/operations/backup/command_verify.py",
     "sloth/operations/backup/phase_verify.py",
-    "sloth/operations/backup/table.py",
+    "sloth/operations/backup/print_command_output.py",
     "sloth/backup/integrity.py",
     "sloth/backup/pruning.py",
-    "sloth/backup/confirmed_retention.py",
-    "sloth/backup/inventory.py",
+    "sloth/backup/defer_lowered_retention.py",
+    "sloth/backup/detect_vanished_backups.py",
     "sloth/runtime/volume_backups.py",
 )
 
@@ -211,7 +211,7 @@ def test_status_says_whether_a_restore_elsewhere_would_work(shop, sloth, tmp_pat
     (tmp_path / "phrase").write_text("a long passphrase")
     assert sloth("state", "export", "shop.sloth", "--passphrase-file", "phrase").exit_code == 0
     assert "complete; restore without this machine: ready" in sloth("status").stdout
-    monkeypatch.setattr("sloth.files.mounts.list_mounts", lambda: [(tmp_path.resolve(), "ext4")])
+    monkeypatch.setattr("sloth.files.detect_network_file_system.list_mounts", lambda: [(tmp_path.resolve(), "ext4")])
     assert "complete; only on this machine" in sloth("status").stdout
 
 

@@ -11,9 +11,9 @@ from contextlib import ExitStack
 import pytest
 
 from sloth.backup.names import MARK
-from sloth.backup.recent import read_recent_backups
+from sloth.backup.read_newest_for_status import read_recent_backups
 from sloth.backup.scripts import REPLACED_IN_ETCD, RUN, render_template
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 from tests.cli.backups.database import CLAIM, Database
 from tests.cli.volumes.conftest import run_shell
 from tests.kube.workloads.conftest import eventually

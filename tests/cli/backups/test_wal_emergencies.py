@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from sloth.addon_manager.render import DATABASE, MAJOR
+from sloth.addon_manager.render_manifest_templates import DATABASE, MAJOR
 from sloth.applications.postgres import render_database
 from sloth.backup.scripts import RUN, render_template
 from tests.cli.backups.database import CLAIM
@@ -19,9 +19,9 @@ from tests.postgres_server import read_released_scripts, show_released
 COVERS = (
     "sloth/backup/wal",
     "addons/postgres",
-    "sloth/cluster/volume_restore/databases.py",
+    "sloth/cluster/volume_restore/finish_database_restores.py",
     "sloth/operations/backup/verify_wal.py",
-    "sloth/operations/volumes/database_copy.py",
+    "sloth/operations/volumes/prepare_restored_postgres_pvc.py",
 )
 
 pytestmark = pytest.mark.needs("openssl", "socat", "jq")
@@ -125,7 +125,7 @@ def test_restore_by_the_release_unpacks_todays_batches_and_todays_pod_replays_th
     released = show_released("da5bc58e", "sloth/backup/wal/unpack_log.sh").replace("read -r count", "read -r _ count")
     verbs = 'begin_wal() { :; }\nadd_wal() { unpack_log ""; }\nend_wal() { unpack_log "$3"; }\nstart_wal_delivery() { :; }\n'
     monkeypatch.setattr(
-        "sloth.backup.unpack.render_template",
+        "sloth.backup.unpack_volume_on_node.render_template",
         lambda name: released + verbs if name == "wal/unpack_log.sh" else render_template(name),
     )
     lose_and_restore(database, envelope, "--at", target)
@@ -167,9 +167,9 @@ def test_restore_fails_while_the_database_does_not_start(shop, database, envelop
     [server] = (item for item in render_database("db", "default", {}, {}) if item["kind"] == "StatefulSet")
     shop.storage.client.create(server)  # no controller gives it a pod
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.cluster.volume_restore.databases._MAX_SECONDS_STALLED", 0)
+        patch.setattr("sloth.cluster.volume_restore.finish_database_restores._MAX_SECONDS_STALLED", 0)
         assert run() == "volumes/database-not-ready"
-    monkeypatch.setattr("sloth.cluster.volume_restore.databases.sleep", interrupt)
+    monkeypatch.setattr("sloth.cluster.volume_restore.finish_database_restores.sleep", interrupt)
     assert run() == "run/interrupted"
 
 

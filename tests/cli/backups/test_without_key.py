@@ -16,9 +16,9 @@ from sloth.backup.state_entries import (
     without_private_keys,
 )
 from sloth.model.missed_changes import BACKUP_KEY, clear_missed_changes
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.runtime.state_sync import catch_up
+from sloth.runtime.state_sync import adopt_newer_replica
 from sloth.runtime.state_sync.local_only_data import remove_local_data, restore_local_data
 from sloth.state.backends import open_state_store
 from sloth.state.export_file import Export
@@ -26,14 +26,14 @@ from tests.cli.test_two_computers import Computer
 from tests.unit.backup.material import keys, list_opened
 
 COVERS = (
-    "sloth/runtime/backup_trust.py",
-    "sloth/runtime/backup_files.py",
+    "sloth/runtime/refuse_forged_backups.py",
+    "sloth/runtime/open_backup_files.py",
     "sloth/runtime/state_sync/local_only_data.py",
     "sloth/phases/backup/schedule.py",
     "sloth/backup/state_entries.py",
     "sloth/operations/state/actions.py",
     "sloth/operations/state/first_backup_key.py",
-    "sloth/runtime/state_sync/catch_up.py",
+    "sloth/runtime/state_sync/adopt_newer_replica.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")
@@ -71,7 +71,9 @@ def test_replica_lacks_the_new_key_while_a_server_encrypts_for_the_old_key(shop,
 
 def test_colleague_without_the_key_makes_backups_that_the_first_export_opens(shop, team, data, envelope, monkeypatch):
     owner, colleague = team
-    monkeypatch.setattr(catch_up, "restore_local_data", lambda copy, own: restore_local_data(without_private_keys(copy), own))
+    monkeypatch.setattr(
+        adopt_newer_replica, "restore_local_data", lambda copy, own: restore_local_data(without_private_keys(copy), own)
+    )
     for computer in (colleague, owner, colleague):
         assert "inventory" not in computer.must("backup create").output
     assert len(list_opened(shop.place, keys())) == 3

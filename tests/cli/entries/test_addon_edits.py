@@ -2,22 +2,22 @@
 
 import pytest
 
-from sloth.config.edit_addons import disable_addon, enable_addons
+from sloth.config.enable_and_disable_addons import disable_addon, enable_addons
 from sloth.config.load import load
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet.spec_source import list_unapplied_edits
 from sloth.kube import Client
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.addons.actions import add_addons
-from sloth.operations.addons.set_values import parse_settings
+from sloth.operations.addons.parse_set_flags import parse_settings
 from sloth.operations.addons.spec_edit import is_addon_enabled, plan_addition, plan_removal
 
 COVERS = (
     "sloth/operations/addons/spec_edit.py",
-    "sloth/operations/addons/set_values.py",
+    "sloth/operations/addons/parse_set_flags.py",
     "sloth/operations/addons/command.py",
-    "sloth/config/edit_addons.py",
+    "sloth/config/enable_and_disable_addons.py",
 )
 
 

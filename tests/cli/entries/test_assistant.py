@@ -4,7 +4,7 @@ import pytest
 
 from tests.assistant.unit.test_commands import kube, sloth  # noqa: F401
 
-COVERS = ("sloth/cli/ask.py", "sloth/cli/approve.py")
+COVERS = ("sloth/cli/ask.py", "sloth/cli/approve_assistant_plan.py")
 
 
 @pytest.fixture

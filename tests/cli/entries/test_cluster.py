@@ -16,13 +16,13 @@ from tests.unit.commands.restore_flow import SERVERS
 COVERS = (
     "sloth/operations/upgrade/phase_inspect.py",
     "sloth/operations/upgrade/target_version.py",
-    "sloth/operations/upgrade/phase_begin.py",
-    "sloth/operations/upgrade/halt.py",
+    "sloth/operations/upgrade/phase_check_snapshot_and_begin.py",
+    "sloth/operations/upgrade/halt_on_failure.py",
     "sloth/operations/upgrade/command.py",
     "sloth/backup/catalogue.py",
     "sloth/backup/manifest_trust.py",
     "sloth/cluster/plan_file.py",
-    "sloth/cluster/node_versions.py",
+    "sloth/cluster/select_versions_during_upgrade.py",
     "sloth/operations/state/actions.py",
 )
 

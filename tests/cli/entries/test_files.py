@@ -16,7 +16,7 @@ from tests.unit.commands.world import ToyProvider
 COVERS = (
     "sloth/config/yaml_reader.py",
     "sloth/config/load.py",
-    "sloth/cluster/target_filter.py",
+    "sloth/cluster/limit_up_to_target_nodes.py",
     "sloth/operations/nodes/action_add_remove.py",
 )
 

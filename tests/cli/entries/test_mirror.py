@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts.blob_store import Stored
-from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.mirror_layout import Variant
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 from tests.unit.commands.toy import Toy
 
-COVERS = ("sloth/operations/mirror", "sloth/artifacts/mirror.py", "sloth/artifacts/external_mirror.py")
+COVERS = ("sloth/operations/mirror", "sloth/artifacts/local_mirror_directory.py", "sloth/artifacts/fetch_from_external_mirror.py")
 
 TOOL = Need(name="tool", version="v1", kind="binary", path="/usr/bin/tool")
 

@@ -9,8 +9,8 @@ import pytest
 from sloth.errors import KubernetesError, StepError
 from sloth.kube.wire import Answer
 from sloth.model.node import Login
-from sloth.model.step import Result
-from sloth.ssh.errors import timeout_error, too_much_output_error
+from sloth.model.node_step_types import Result
+from sloth.ssh.failures_to_errors import timeout_error, too_much_output_error
 from tests.unit.commands import member_flow, toy_api
 from tests.unit.commands.toy import HANDLERS
 
@@ -18,8 +18,8 @@ COVERS = (
     "sloth/phases/hosts/preflight.py",
     "sloth/phases/host_requirements.py",
     "sloth/phases/host_ownership.py",
-    "sloth/phases/mesh/latency.py",
-    "sloth/ssh/errors.py",
+    "sloth/phases/mesh/check_etcd_latency.py",
+    "sloth/ssh/failures_to_errors.py",
 )
 
 NEW = "work-3"

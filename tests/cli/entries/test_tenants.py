@@ -9,8 +9,8 @@ COVERS = ("sloth/operations/tenants",)
 
 @pytest.fixture
 def there(greeted, monkeypatch):
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda options: greeted.server.connection)
-    monkeypatch.setattr("sloth.runtime.clusters.Fleet.resolve", lambda *_: greeted.server.connection)
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda options: greeted.server.connection)
+    monkeypatch.setattr("sloth.runtime.list_and_connect_clusters.Fleet.resolve", lambda *_: greeted.server.connection)
     return greeted
 
 

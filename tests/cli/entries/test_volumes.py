@@ -1,7 +1,7 @@
 """The entries about volumes on nodes."""
 
 from sloth.errors import ConnectError
-from sloth.model.volume import Volume
+from sloth.model.local_volume_types import Volume
 from sloth.phases.volumes import guard
 
 COVERS = ("sloth/phases/volumes/guard.py",)

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from sloth.kube import Client
-from sloth.runtime import api_transport
+from sloth.runtime import kube_transport_for_phases
 from sloth.testing.kube import FakeKube
 from tests.kube.addons.toy import Session
 from tests.unit.commands import toy
@@ -90,7 +90,7 @@ def storage(world, sloth, monkeypatch, tmp_path):
             (r"sh -c '# Prints the state of each path .*", run_shell),
         ]
         monkeypatch.setattr(toy, "HANDLERS", [*own, *toy.HANDLERS])
-        monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: Transport())
+        monkeypatch.setattr(kube_transport_for_phases, "KubeTransport", lambda *_, **__: Transport())
         assert sloth("up").exit_code == 0
         for name in world.living():
             made.create("Node", name, {}, labels={HOSTNAME: name, "topology.kubernetes.io/zone": name, "disk": name})

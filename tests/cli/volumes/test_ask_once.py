@@ -11,15 +11,15 @@ from tests.screen import run_on_screen
 
 COVERS = (
     "sloth/cluster/data_loss_consent.py",
-    "sloth/cluster/volume_loss.py",
-    "sloth/cluster/up_action.py",
+    "sloth/cluster/predict_volume_loss.py",
+    "sloth/cluster/create_or_update_cluster.py",
     "sloth/cluster/change/confirm.py",
-    "sloth/cluster/change/review.py",
-    "sloth/cluster/change/run.py",
+    "sloth/cluster/change/pre_change_safety_review.py",
+    "sloth/cluster/change/node_change_workflow.py",
     "sloth/cluster/change/run_batches.py",
     "sloth/phases/addons/losses.py",
     "sloth/phases/addons/apply.py",
-    "sloth/phases/nodes/lost_pods.py",
+    "sloth/phases/nodes/list_drain_losses.py",
     "sloth/phases/volumes/guard.py",
 )
 

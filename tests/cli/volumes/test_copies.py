@@ -6,32 +6,32 @@ from operator import call
 
 import pytest
 
-from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.render_manifest_templates import LABEL
 from sloth.backup.pvc_coverage import parse_claims
 from sloth.errors import KubernetesError
 from sloth.health.addons import list_observed_entries
-from sloth.health.applications.observer import ApplicationObserver
+from sloth.health.applications.read_sites_and_workloads import ApplicationObserver
 from sloth.kube import threads
 from sloth.model.os_updates import Updates
-from sloth.model.record import Record
 from sloth.model.replicated_volumes import COPY_OF
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.phases.nodes.rolling.checks import check_nodes
-from sloth.phases.nodes.rolling.overview import ObservedNode, Overview
-from sloth.phases.replicated_volumes import await_switchover, wait_before_drain
-from sloth.phases.volumes.local_volumes import list_volumes
+from sloth.phases.await_and_rebuild_volume_copies import await_switchover, wait_before_drain
+from sloth.phases.nodes.rolling.preflight_checks import check_nodes
+from sloth.phases.nodes.rolling.read_cluster_status import ObservedNode, Overview
+from sloth.phases.volumes.list_local_volumes import list_volumes
 from tests.copies import DATABASES, Copies
 
 COVERS = (
     "sloth/model/replicated_volumes.py",
-    "sloth/phases/replicated_volumes.py",
+    "sloth/phases/await_and_rebuild_volume_copies.py",
     "sloth/applications/replication_status.py",
     "sloth/health/applications/workload_faults.py",
-    "sloth/cluster/volume_restore/rebuild.py",
+    "sloth/cluster/volume_restore/rebuild_lost_replicas.py",
     "sloth/operations/recover/replicated_volumes.py",
     "sloth/phases/nodes/remove.py",
     "sloth/phases/volumes/guard.py",
-    "sloth/health/volumes.py",
+    "sloth/health/lost_local_volume_checks.py",
 )
 
 NODES = ("work-1", "work-2", "cp-1")
@@ -48,9 +48,9 @@ def copies(world, storage, monkeypatch):
     world.state.save(replace(world.state.load(), addons={"cloudnative-pg": "v1.31.0"}))
     world.host("cp-1").on(r"toy kubectl get deployments,daemonsets,statefulsets -A -l sloth.dev/addon .*", lambda *_: "")
     monkeypatch.setattr("sloth.phases.addons.apply.Addons.run", lambda _, cluster: _skip(cluster))
-    monkeypatch.setattr("sloth.cluster.volume_restore.rebuild._REBUILD_SECONDS", 2.0)
-    monkeypatch.setattr("sloth.phases.replicated_volumes._FAILOVER_SECONDS", 4.0)
-    monkeypatch.setattr("sloth.phases.replicated_volumes._SWITCHOVER_SECONDS", 8.0)
+    monkeypatch.setattr("sloth.cluster.volume_restore.rebuild_lost_replicas._REBUILD_SECONDS", 2.0)
+    monkeypatch.setattr("sloth.phases.await_and_rebuild_volume_copies._FAILOVER_SECONDS", 4.0)
+    monkeypatch.setattr("sloth.phases.await_and_rebuild_volume_copies._SWITCHOVER_SECONDS", 8.0)
     return made
 
 

@@ -9,22 +9,22 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.names import build_volume_filename, make_kept_volume_name
+from sloth.backup.query_node_volumes import list_kept_volumes
 from sloth.backup.state_entries import get_keyring, with_keys
-from sloth.backup.volumes import list_kept_volumes
 from sloth.errors import Interrupted, StateError
-from sloth.model.volume import VolumeCopy
-from sloth.runtime.backup_files import KeptVolumeBackups
+from sloth.model.local_volume_types import VolumeCopy
+from sloth.runtime.open_backup_files import KeptVolumeBackups
 from tests.cli.volumes.test_guard import failure, machine
 from tests.unit.backup.material import keys, pack_command
 from tests.unit.commands import toy
 from tests.unpacking import let_toys_unpack
 
 COVERS = (
-    "sloth/cluster/keep_volumes.py",
-    "sloth/phases/volumes/kept_volumes.py",
+    "sloth/cluster/back_up_replaced_node_volumes.py",
+    "sloth/phases/volumes/restore_on_replacement_nodes.py",
     "sloth/phases/unfinished_operations.py",
-    "sloth/backup/volumes.py",
-    "sloth/runtime/backup_files.py",
+    "sloth/backup/query_node_volumes.py",
+    "sloth/runtime/open_backup_files.py",
     "sloth/runtime/volume_backups.py",
 )
 
@@ -62,8 +62,8 @@ def orders(world, storage, monkeypatch):
     monkeypatch.setattr(toy, "HANDLERS", [*HANDLERS, *toy.HANDLERS])
     for host in world.living().values():
         host.handlers[:0] = [(re.compile(pattern, re.DOTALL), handler) for pattern, handler in HANDLERS]
-    monkeypatch.setattr("sloth.runtime.volume_backup_job.back_up_volume", copy_volume)
-    monkeypatch.setattr("sloth.cluster.keep_volumes.generate_backup_keys", lambda _: keys())
+    monkeypatch.setattr("sloth.runtime.back_up_single_volume.back_up_volume", copy_volume)
+    monkeypatch.setattr("sloth.cluster.back_up_replaced_node_volumes.generate_backup_keys", lambda _: keys())
     storage.local("orders", "work-1")
     world.host("work-1").facts["data"] = "orders"
 
@@ -135,5 +135,5 @@ def test_full_disk_is_no_reason_to_give_the_copy_up(world, envelope, monkeypatch
 
 def test_order_is_named_at_a_cloud(sloth, monkeypatch):
     assert "deletes work-1 first" not in sloth(*REPLACE, "--dry-run").output
-    monkeypatch.setattr("sloth.model.record.Record.is_at_cloud", lambda *_: True)
+    monkeypatch.setattr("sloth.model.saved_cluster_state.Record.is_at_cloud", lambda *_: True)
     assert "deletes work-1 first" in sloth(*REPLACE).output

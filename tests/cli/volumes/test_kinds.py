@@ -3,11 +3,11 @@
 import pytest
 
 from sloth.kube import Client
-from sloth.phases.volumes.local_volumes import list_volumes
+from sloth.phases.volumes.list_local_volumes import list_volumes
 from sloth.testing.kube import FakeKube
 from tests.cli.volumes.conftest import HOSTNAME, Storage, affinity
 
-COVERS = ("sloth/phases/volumes/local_volumes.py", "sloth/model/volume.py")
+COVERS = ("sloth/phases/volumes/list_local_volumes.py", "sloth/model/local_volume_types.py")
 
 FOLDER = {"local": {"path": "/data"}}
 HERE = affinity("work-1")

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.volume import Volume
+from sloth.model.local_volume_types import Volume
 from sloth.phases.hosts.uninstall import CleanedHost
 
 COVERS = (
     "sloth/phases/volumes/views.py",
-    "sloth/phases/volumes/local_volumes.py",
-    "sloth/model/volume_status.py",
-    "sloth/health/volumes.py",
+    "sloth/phases/volumes/list_local_volumes.py",
+    "sloth/model/volume_data_location.py",
+    "sloth/health/lost_local_volume_checks.py",
 )
 
 

@@ -6,21 +6,21 @@ from dataclasses import replace
 import pytest
 
 from sloth.addon_manager.spec_warnings import list_addon_warnings
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.spec import AddonSpec, ClusterSpec, HostSpec, PoolSpec
-from sloth.node_setup.data_disks import list_volume_root_dirs
-from sloth.phases.nodes.rolling.batches import split_into_batches
-from sloth.phases.nodes.rolling.checks import map_pool_limits
-from sloth.phases.nodes.rolling.overview import parse_overview
-from sloth.phases.volumes.longhorn import remove_node_from_longhorn
+from sloth.node_setup.wait_for_data_disks import list_volume_root_dirs
+from sloth.phases.nodes.rolling.preflight_checks import map_pool_limits
+from sloth.phases.nodes.rolling.read_cluster_status import parse_overview
+from sloth.phases.nodes.rolling.split_into_batches import split_into_batches
+from sloth.phases.volumes.remove_node_from_longhorn import remove_node_from_longhorn
 from tests.longhorn import Longhorn
 from tests.unit.distributions.kubeadm.clusters import cluster
 
 COVERS = (
-    "sloth/phases/volumes/longhorn.py",
+    "sloth/phases/volumes/remove_node_from_longhorn.py",
     "sloth/addon_manager/longhorn",
-    "sloth/phases/nodes/rolling/batches.py",
-    "sloth/phases/nodes/rolling/checks.py",
+    "sloth/phases/nodes/rolling/split_into_batches.py",
+    "sloth/phases/nodes/rolling/preflight_checks.py",
 )
 
 WORKERS = ("work-1", "work-2")

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-COVERS = ("sloth/phases/volumes/pool_volumes.py", "sloth/cluster/lost_volumes.py", "sloth/model/lost_node_hints.py")
+COVERS = ("sloth/phases/volumes/list_pool_disk_data.py", "sloth/cluster/lost_volumes.py", "sloth/model/lost_node_hints.py")
 
 
 @pytest.fixture(autouse=True)

@@ -8,11 +8,11 @@ from tests.cli.volumes.conftest import affinity
 
 COVERS = (
     "sloth/operations/volumes",
-    "sloth/phases/claim_pods.py",
+    "sloth/phases/restart_pods_using_pvc.py",
     "sloth/phases/volumes/views.py",
     "sloth/runtime/volume_inventory.py",
-    "sloth/health/volumes.py",
-    "sloth/model/volume_status.py",
+    "sloth/health/lost_local_volume_checks.py",
+    "sloth/model/volume_data_location.py",
 )
 
 

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from sloth.engine.stop import Stop
-from sloth.model.dns_records import NamePlan
-from sloth.model.record import Record
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
+from sloth.model.api_dns_record_types import NamePlan
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec
 from sloth.pulumi import success_marker
 from sloth.pulumi.command import Command
-from sloth.pulumi.machines import CloudMachines
+from sloth.pulumi.manage_cloud_machines import CloudMachines
 from sloth.pulumi.workspace import Engine
 from tests.clouds import fakes, graph
 from tests.clouds.adapter.world import failing

@@ -11,7 +11,7 @@ from sloth.cli.main import app
 from sloth.cluster import dry_run
 from sloth.cluster.change import run_batches
 from sloth.errors import ConfigError
-from sloth.model.command_needs import Command
+from sloth.model.command_preconditions import Command
 from sloth.operations.health import drift_action
 from tests.clouds.fakes.hcloud import Fake
 from tests.clouds.fakes.zones import ZONE

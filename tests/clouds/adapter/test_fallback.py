@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.options import Options
-from sloth.model.phase import ChoosePlacements, MakeMachines, SurveyMachines
+from sloth.model.common_command_options import Options
+from sloth.model.phase_and_request_types import ChoosePlacements, MakeMachines, SurveyMachines
 from sloth.model.plan import Plan
+from sloth.phases.machines.choose_cloud_placements import Preflight
 from sloth.phases.machines.create import Machines
-from sloth.phases.machines.preflight import Preflight
-from sloth.runtime.logins import generate_ssh_key
-from sloth.runtime.spec import state_of
+from sloth.runtime.build_ssh_logins import generate_ssh_key
+from sloth.runtime.load_spec_and_state import state_of
 from tests.clouds.adapter.test_drift_commands import fake, sloth  # noqa: F401  a fixture
 from tests.clouds.plugins import CLOUDS
 from tests.unit.phases.orders import Player, cluster, lease

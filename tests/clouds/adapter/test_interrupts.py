@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import Interrupted
-from sloth.pulumi import lock_holders, program, supervise
+from sloth.pulumi import build_stack_program, supervise_parallel_stacks, wait_for_stack_lock
 from tests.clouds.adapter.world import PASSPHRASE, TOKEN, USER_DATA, aside, failing, until
 
 
@@ -64,7 +64,7 @@ def test_the_first_interrupt_lets_what_is_in_flight_finish_and_saves_it(world):
 
 
 def test_the_second_interrupt_ends_it_now_and_the_next_run_takes_over(world, monkeypatch):
-    monkeypatch.setattr(supervise, "STOP_TIMEOUT", 5.0)
+    monkeypatch.setattr(supervise_parallel_stacks, "STOP_TIMEOUT", 5.0)
     held = Held(world)
     thread, answers = aside(world.up)
     assert held.come.wait(60)
@@ -103,13 +103,13 @@ def test_program_of_killed_engine_does_not_fail_next_plan(world, monkeypatch, ca
     world.on_create = kill_at_worker
     failing(world.up)
     world.settled()
-    wait_for_resources = program._wait_for_outputs
+    wait_for_resources = build_stack_program._wait_for_outputs
 
     def collect_and_wait():
         gc.collect()
         return wait_for_resources()
 
-    monkeypatch.setattr(program, "_wait_for_outputs", collect_and_wait)
+    monkeypatch.setattr(build_stack_program, "_wait_for_outputs", collect_and_wait)
     gc.disable()
     try:
         machines = world.machines()
@@ -179,7 +179,7 @@ def test_a_living_run_is_waited_for(world, tmp_path):
 
 
 def test_a_run_that_does_not_end_or_works_elsewhere_is_named(world, monkeypatch):
-    monkeypatch.setattr(lock_holders, "LOCK_WAIT_SECONDS", 0.0)
+    monkeypatch.setattr(wait_for_stack_lock, "LOCK_WAIT_SECONDS", 0.0)
     lock(world, 1, host="another-host")
     error = failing(world.up)
     assert (error.code, error.exit) == ("engine/locked", 16)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.pulumi import stack_layout, success_marker
+from sloth.pulumi import assign_servers_to_stacks, success_marker
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes.hcloud import JOINED, ROUTE, SERVER
 
@@ -171,7 +171,7 @@ def test_replacing_a_network_is_refused_before_anything_changes(world):
 
 def test_many_servers_are_spread_over_stacks(world, monkeypatch):
     """One stack has room for two here. The plan of servers whose network is not there yet is one without ids."""
-    monkeypatch.setattr(stack_layout, "STACK_SIZE", 2)
+    monkeypatch.setattr(assign_servers_to_stacks, "STACK_SIZE", 2)
     world.work = 4
     machines = world.machines()
     changes = machines.preview(world.requests(machines), ())

@@ -9,14 +9,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.clouds import public_address
-from sloth.cluster import down_action
+from sloth.clouds import detect_own_public_ip
+from sloth.cluster import delete_cluster
 from sloth.cluster.controller_resources import CloudResources
 from sloth.errors import ConfigError, ConnectError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.secret import Secret
-from sloth.runtime.spec import state_of
-from sloth.ssh import session
+from sloth.runtime.load_spec_and_state import state_of
+from sloth.ssh import step_batch_session
 from tests.clouds.adapter.test_drift_commands import fake, sloth  # noqa: F401
 
 OLD, NEW = "198.51.100.7/32", "203.0.113.9/32"
@@ -61,9 +61,9 @@ def laptop(fake, tmp_path, monkeypatch):  # noqa: F811
         report(CloudResources())
         return []
 
-    monkeypatch.setattr(public_address, "ask", ask)
-    monkeypatch.setattr(session, "SshTransport", lambda: SimpleNamespace(open=connect))
-    monkeypatch.setattr(down_action, "list_resource_search_phases", find_resources)
+    monkeypatch.setattr(detect_own_public_ip, "ask", ask)
+    monkeypatch.setattr(step_batch_session, "SshTransport", lambda: SimpleNamespace(open=connect))
+    monkeypatch.setattr(delete_cluster, "list_resource_search_phases", find_resources)
     write()
     sloth("up --yes")
     state = state_of(Options(state_dir=tmp_path / "data"), "shop")
@@ -71,7 +71,7 @@ def laptop(fake, tmp_path, monkeypatch):  # noqa: F811
     state.save(replace(record, kubeconfig=Secret("apiVersion: v1")))
     fake.calls.clear()
     yield laptop
-    public_address.forget()
+    detect_own_public_ip.forget()
 
 
 def test_only_commands_that_change_the_cluster_admit_a_new_address_and_only_that(laptop):

@@ -9,11 +9,11 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.cluster import down_action
+from sloth.cluster import delete_cluster
 from sloth.cluster.controller_resources import CloudResources
-from sloth.files.paths import cache_dir
-from sloth.phases.machines import current_ssh_key
-from sloth.pulumi.machines import CloudMachines
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.phases.machines import outdated_ssh_key_guard
+from sloth.pulumi.manage_cloud_machines import CloudMachines
 from tests.cli.test_takeover import GIVEN, cheap_keys, export_as_earlier_release, move, refusal, run, works  # noqa: F401  fixtures
 from tests.clouds.adapter.test_life import lose
 from tests.unit.commands.toy_state import forget_copies
@@ -41,7 +41,7 @@ def put_hosts_behind_servers(folder, monkeypatch):
     monkeypatch.setattr(CloudMachines, "_list", list_resources)
     monkeypatch.setattr(registry, "provider", provider)
     monkeypatch.setattr(
-        down_action, "list_resource_search_phases", lambda _tools, _drivers, report: report(CloudResources()) or []
+        delete_cluster, "list_resource_search_phases", lambda _tools, _drivers, report: report(CloudResources()) or []
     )
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(cache))
     monkeypatch.chdir(folder)
@@ -100,8 +100,8 @@ def test_a_fresh_ssh_key_replaces_no_server(elsewhere, tmp_path, monkeypatch):
     lose(cloud, "work-1")
     cloud.calls()
 
-    monkeypatch.setattr(current_ssh_key, "_is_key_confirmed", lambda *_: False)
-    ensure = current_ssh_key.ensure_current_ssh_key
+    monkeypatch.setattr(outdated_ssh_key_guard, "_is_key_confirmed", lambda *_: False)
+    ensure = outdated_ssh_key_guard.ensure_current_ssh_key
     monkeypatch.setattr("sloth.phases.machines.create.ensure_current_ssh_key", lambda *given, **_: ensure(*given, restores=True))
     world.host("cp-1").handlers.insert(0, (re.compile(".*(authorized_keys|RevokedKeys).*", re.DOTALL), lambda *_: ""))
     assert "0 to replace, 0 to delete" in works("plan", "--verbose")

@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.model.cloud_resource_ownership import Deletion
 from sloth.model.cluster_id import ensure_cluster_identity
 from sloth.model.created_resources import with_created_resources
-from sloth.model.ownership import Deletion
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.pulumi.stack import PulumiStack
-from sloth.runtime.logins import generate_mesh_seed
+from sloth.runtime.build_ssh_logins import generate_mesh_seed
 from tests.clouds.adapter.test_dns import PLAN, desk  # noqa: F401
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes import aws, azure, gcp, hcloud, openstack

@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from sloth.model.ownership import Deletion
-from sloth.model.record import Record
+from sloth.model.cloud_resource_ownership import Deletion
+from sloth.model.saved_cluster_state import Record
 from tests.clouds.adapter.test_ownership import VOLUMES, begin
 from tests.clouds.adapter.world import failing
 

@@ -6,10 +6,10 @@ import copy
 
 import pytest
 
-from sloth.model.phase import ChoosePlacements, MeasureMachines, Say, SurveyMachines
+from sloth.model.phase_and_request_types import ChoosePlacements, MeasureMachines, Say, SurveyMachines
 from sloth.model.plan import Plan
-from sloth.phases.machines.preflight import Preflight
-from sloth.phases.machines.sizes import CheckSizes, save_new_sizes
+from sloth.phases.machines.choose_cloud_placements import Preflight
+from sloth.phases.machines.track_size_changes import CheckSizes, save_new_sizes
 from tests.clouds.adapter.world import failing
 from tests.clouds.plugins import CLOUDS
 from tests.unit.phases.orders import Player, cluster, lease

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from sloth.pulumi import ssh_key
+from sloth.pulumi import replace_rotated_ssh_key
 from tests.clouds.adapter.test_life import lose
 from tests.clouds.adapter.world import failing
 from tests.clouds.plugins import CLOUDS
@@ -87,7 +87,7 @@ def test_no_server_is_created_while_the_cloud_has_the_old_key(world, monkeypatch
     world.begin()
     world.record = with_new_ssh_key(world.record)
     world.work += 1
-    monkeypatch.setattr(ssh_key, "import_and_destroy", lambda *_: None)
+    monkeypatch.setattr(replace_rotated_ssh_key, "import_and_destroy", lambda *_: None)
     assert "the old SSH key is still there" in failing(world.up).summary
     assert world.calls() == []
 

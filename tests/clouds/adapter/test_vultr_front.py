@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import StateError
-from sloth.pulumi import plugin_proxy, plugins
-from sloth.pulumi.cloud_reader import PulumiReader
+from sloth.pulumi import plugins, prepare_plugin_proxy
+from sloth.pulumi.read_resources_outside_stacks import PulumiReader
 from sloth.runtime.pulumi import build_pulumi_settings
 from tests.clouds.adapter import world as worlds
 from tests.clouds.adapter.test_drift import mentioned, plan, resources
@@ -127,7 +127,7 @@ def test_a_killed_engine_leaves_no_process_and_no_second_server(elsewhere, tmp_p
     monkeypatch.setenv("VULTR_API_KEY", KEY)
     monkeypatch.setenv("PULUMI_IGNORE_AMBIENT_PLUGINS", "true")
     proxy = {"http_proxy": "http://127.0.0.1:1"}  # not for calls between front and plugin
-    monkeypatch.setattr(worlds, "prepare_plugin_proxy", lambda *given: plugin_proxy.prepare_plugin_proxy(*given) | proxy)
+    monkeypatch.setattr(worlds, "prepare_plugin_proxy", lambda *given: prepare_plugin_proxy.prepare_plugin_proxy(*given) | proxy)
 
     world.on_create = lambda name, made: name == "work-1" and not made and world.kill()
     failing(world.up)
@@ -158,17 +158,17 @@ def test_a_plugin_that_does_not_start_is_named(elsewhere, monkeypatch):
 
 
 def test_only_clouds_with_direct_resources_get_a_front(tmp_path):
-    assert [name for name, cloud in CLOUDS.items() if plugin_proxy.prepare_plugin_proxy(cloud, tmp_path)] == ["vultr"]
+    assert [name for name, cloud in CLOUDS.items() if prepare_plugin_proxy.prepare_plugin_proxy(cloud, tmp_path)] == ["vultr"]
     assert (
-        plugin_proxy.prepare_plugin_proxy(CLOUDS["vultr"], tmp_path, "aws:1,vultr:2")[plugin_proxy.ATTACHED]
-        == f"aws:1,{plugin_proxy.BEHIND}:2"
+        prepare_plugin_proxy.prepare_plugin_proxy(CLOUDS["vultr"], tmp_path, "aws:1,vultr:2")[prepare_plugin_proxy.ATTACHED]
+        == f"aws:1,{prepare_plugin_proxy.BEHIND}:2"
     )
 
 
 def test_a_front_that_cannot_be_run_is_refused(tmp_path, monkeypatch):
-    monkeypatch.setattr(plugin_proxy.os, "access", lambda *_: False)
+    monkeypatch.setattr(prepare_plugin_proxy.os, "access", lambda *_: False)
     with pytest.raises(StateError, match="cannot write"):
-        plugin_proxy.prepare_plugin_proxy(CLOUDS["vultr"], tmp_path)
+        prepare_plugin_proxy.prepare_plugin_proxy(CLOUDS["vultr"], tmp_path)
 
 
 def test_the_engine_of_a_command_has_the_front_and_the_key_of_the_spec(elsewhere, tool, tmp_path, monkeypatch):

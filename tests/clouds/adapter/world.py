@@ -15,19 +15,19 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import SlothError
-from sloth.model.event import Event
 from sloth.model.node import Machine
 from sloth.model.plan import MachineRequest
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec, PoolSpec
 from sloth.pulumi.command import Command
-from sloth.pulumi.machines import CloudMachines
-from sloth.pulumi.plugin_proxy import prepare_plugin_proxy
+from sloth.pulumi.manage_cloud_machines import CloudMachines
+from sloth.pulumi.prepare_plugin_proxy import prepare_plugin_proxy
 from sloth.pulumi.workspace import Engine
-from sloth.runtime.price_list import find_prices
+from sloth.runtime.fetch_cloud_prices import find_prices
 from tests.clouds.fakes.hcloud import SERVER, Fake
 from tests.clouds.plugins import CLOUDS
 from tests.clouds.specs import KEY

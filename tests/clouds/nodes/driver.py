@@ -19,23 +19,23 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.addon_manager import selection
-from sloth.clouds import public_address
+from sloth.addon_manager import select_and_order_addons
+from sloth.clouds import detect_own_public_ip
 from sloth.errors import ConnectError
 from sloth.kube import Client, threads
 from sloth.kube.connection import Connection
-from sloth.model.command_needs import Command
+from sloth.model.command_preconditions import Command
+from sloth.model.node_step_types import Result
 from sloth.model.secret import Secret
-from sloth.model.step import Result
-from sloth.node_setup.node_settings import CONTROL_PLANE_TAINT
+from sloth.node_setup.labels_taints_kubelet_config import CONTROL_PLANE_TAINT
 from sloth.phases.addons import apply
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
 from sloth.pulumi import retry
-from sloth.runtime import api_transport
-from sloth.ssh import session
+from sloth.runtime import kube_transport_for_phases
+from sloth.ssh import step_batch_session
 from sloth.ssh.unreachable import UnreachableNodes
 from sloth.state.file_store import StateFile
-from sloth.testing.host import Unexpected
+from sloth.testing.fake_host import Unexpected
 from sloth.testing.kube import TOKEN
 from tests.clouds.nodes.shop import FIREWALL, HERE, SERVERS
 from tests.clouds.runs import driver
@@ -121,11 +121,11 @@ def install_toys(patch):
     patch.setattr(ToyHost, "_shell", run_leniently)
     patch.setattr(world, "_is_key", lambda accepted, shown: True)  # no toy reads the one-time key in its user-data
     patch.setattr(registry, "distribution", lambda name: toy)
-    patch.setattr(selection, "catalogue", list)
+    patch.setattr(select_and_order_addons, "catalogue", list)
     address = os.environ.get("TEST_ADDRESS", HERE[0])
-    patch.setattr(public_address, "ask", lambda services: address)
-    patch.setattr(session, "SshTransport", lambda: BehindFirewall(nodes, address))
-    patch.setattr(api_transport, "KubeTransport", lambda *_, **__: toy_api.ToyApi(nodes))
+    patch.setattr(detect_own_public_ip, "ask", lambda services: address)
+    patch.setattr(step_batch_session, "SshTransport", lambda: BehindFirewall(nodes, address))
+    patch.setattr(kube_transport_for_phases, "KubeTransport", lambda *_, **__: toy_api.ToyApi(nodes))
     patch.setattr(threads, "time", SimpleNamespace(sleep=lambda seconds: None))
     patch.setattr(Command, "fetches", False)
     patch.setattr(retry, "PAUSE", 0.05)

@@ -16,8 +16,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
 from tests.clouds.fakes.rest import endpoints
 from tests.clouds.runs.gate import Gate
 
@@ -195,7 +195,7 @@ class Bed:
 
     def state(self) -> Any:
         """The record's place."""
-        from sloth.runtime.spec import state_of
+        from sloth.runtime.load_spec_and_state import state_of
 
         return state_of(Options(state_dir=self.folder / "data"), NAME)
 

@@ -15,7 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from sloth.model.command_needs import Command
+from sloth.model.command_preconditions import Command
 
 # The others speak to nodes, or to Kubernetes on them.
 PHASES = ("Leases", "Preflight", "Machines", "RemoveNodes")
@@ -30,12 +30,12 @@ LOADED = (
     "paramiko",
     "jsonschema",
     "obstore",
-    "sloth.pulumi.machines",
-    "sloth.ssh.session",
+    "sloth.pulumi.manage_cloud_machines",
+    "sloth.ssh.step_batch_session",
     "sloth.state.file_store",
-    "sloth.artifacts.provisioning",
+    "sloth.artifacts.download_or_build_all",
     "sloth.config.load",
-    "sloth.runtime.context",
+    "sloth.runtime.run_context",
     "sloth.cluster.plan_table",
     "sloth.terminal.error_panel",
     "sloth.terminal.json_view",
@@ -47,7 +47,7 @@ def cut() -> None:
     from sloth.cluster import dry_run as planning
     from sloth.cluster.change import planning as change_planning
     from sloth.cluster.change import run_batches
-    from sloth.pulumi import machines, retry, supervise
+    from sloth.pulumi import manage_cloud_machines, retry, supervise_parallel_stacks
 
     whole = run_batches.list_phases
 
@@ -59,7 +59,9 @@ def cut() -> None:
     change_planning._query_ready_nodes = lambda _context, wanted, *_: [lease.name for lease in wanted.leases]
     Command.fetches = False
     retry.PAUSE = retry.BUSY_PAUSE = 0.05  # between deletions that are refused
-    machines.STOP_TIMEOUT = supervise.STOP_TIMEOUT = 3.0  # for an engine that waits for a cloud that does not answer
+    manage_cloud_machines.STOP_TIMEOUT = supervise_parallel_stacks.STOP_TIMEOUT = (
+        3.0  # for an engine that waits for a cloud that does not answer
+    )
 
 
 def load() -> None:

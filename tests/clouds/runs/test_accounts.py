@@ -7,9 +7,9 @@ from unittest.mock import Mock, patch
 
 import pytest
 
-from sloth.contracts.aws_roles import assume_role
-from sloth.files.paths import cache_dir
-from sloth.model.user import PROCESS
+from sloth.contracts.assume_aws_roles import assume_role
+from sloth.files.data_and_cache_directories import cache_dir
+from sloth.model.user_interaction import PROCESS
 from tests.clouds.runs.bed import NAME, bed
 from tests.providers import aws_logins
 from tests.unit.state.aws_server import BUCKET, serving

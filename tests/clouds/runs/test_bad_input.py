@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from sloth.state.crypt import seal
+from sloth.state.aes_gcm_file_format import seal
 from sloth.state.passphrase import passphrase
 from tests.clouds.runs.bed import NAME
 

@@ -10,8 +10,8 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.gitops.reconcile_loop import reconcile_repeatedly
-from sloth.gitops.throttle import ReconcileThrottle
-from sloth.model.options import Options, Outcome
+from sloth.gitops.throttle_cloud_reads import ReconcileThrottle
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.secret import Secret
 from tests.assistant.repository import git, isolate
 from tests.clouds.fakes import rest

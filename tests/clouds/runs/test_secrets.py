@@ -70,8 +70,8 @@ def watch():
 
 def of_the_record(shop, place):
     """Secrets that sloth made."""
-    from sloth.model.options import Options
-    from sloth.runtime.spec import state_of
+    from sloth.model.common_command_options import Options
+    from sloth.runtime.load_spec_and_state import state_of
 
     with pytest.MonkeyPatch.context() as patch:
         for name, value in {**TOKENS, "AWS_REGION": "us-east-1"}.items():

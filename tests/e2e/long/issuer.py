@@ -2,7 +2,7 @@
 
 import json
 
-from sloth.web.login.certificate import ensure_self_signed
+from sloth.web.login.server_tls_certificate import ensure_self_signed
 from tests.e2e.cluster import docker
 
 # On the node's own loopback. All that an API server asks of a provider are two documents (OpenID Connect Discovery 1.0).

@@ -6,7 +6,7 @@ import pytest
 
 from sloth import registry
 from sloth.kube import Client
-from sloth.manifests.renderers import read_capabilities
+from sloth.manifests.render_kustomize_and_helm import read_capabilities
 from tests.kube.addons.contract import holds
 from tests.kube.addons.helm import helm
 from tests.kube.addons.test_upstream import VALUES

@@ -3,8 +3,8 @@
 import os
 import time
 
-from sloth.addon_manager.selection import chosen
-from sloth.model.artifact import Delivery
+from sloth.addon_manager.select_and_order_addons import chosen
+from sloth.model.node_binary_and_image_types import Delivery
 from tests.kube.addons.contract import delivery
 from tests.kube.addons.helm import helm
 from tests.kube.addons.test_verbs import up
@@ -18,7 +18,7 @@ EIGHT = "[network-policy, local-path, metrics-server, traefik, descheduler, moni
 
 def test_each_node_is_asked_once_and_nothing_is_applied(tmp_path, monkeypatch, request):
     from sloth.kube.threads import WIDE
-    from sloth.runtime.spec import load
+    from sloth.runtime.load_spec_and_state import load
 
     monkeypatch.setenv("PATH", f"{helm()}:{os.environ['PATH']}")
     server = RealKube(tmp_path)
@@ -32,7 +32,7 @@ def test_each_node_is_asked_once_and_nothing_is_applied(tmp_path, monkeypatch, r
     parts = [delivery(each, tmp_path / "files") for each in chosen(load(world.options).spec, MINOR)]
     images, files = sum((each.artifacts for each in parts), ()), sum((each.files for each in parts), ())
     given = Delivery(artifacts=images, files=files, store=parts[0].store)
-    monkeypatch.setattr("sloth.runtime.artifacts.prepare_delivery", lambda *_, **__: given)
+    monkeypatch.setattr("sloth.runtime.fetch_node_artifacts.prepare_delivery", lambda *_, **__: given)
     up(world)
     assert len(world.state.load().addons) == 8
     monkeypatch.delattr("sloth.addon_manager.installer.Installer.install")  # nothing may be applied again

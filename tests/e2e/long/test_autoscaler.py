@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
-from sloth.model.options import Options
-from sloth.runtime.spec import state_of
+from sloth.model.common_command_options import Options
+from sloth.runtime.load_spec_and_state import state_of
 from tests.e2e.cluster import SLOTH, docker, eventually
 from tests.unit.autoscaler.standin import ADDON, StandIn, secret_of
 

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.backup.remove_systemd_timer import OWN
 from sloth.backup.state_entries import get_current_keys
-from sloth.backup.timer import OWN
 from sloth.state.backends import open_state_store
 from tests.e2e.cluster import eventually
 from tests.e2e.two_nodes.test_volumes import STORE

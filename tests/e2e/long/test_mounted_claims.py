@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 
-from sloth.backup.mounts import render_mount_script
+from sloth.backup.render_pvc_mount_scripts import render_mount_script
 from tests.e2e.cluster import docker, eventually
 from tests.e2e.long import csi
 

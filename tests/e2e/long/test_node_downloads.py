@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from sloth.contracts.artifact_delivery import FOLDER
+from sloth.contracts.artifact_install_steps import FOLDER
 from tests.e2e.online_hosts import online_hosts
 from tests.e2e.release_servers import read_ssh_bytes
 from tests.internet import HUB

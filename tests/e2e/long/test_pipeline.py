@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.ssh.keys import generate_key_pair
 from tests.assistant.forges import serve_gitea
 from tests.e2e.cluster import Bed

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
-from sloth.model.maintenance import MAINTENANCE_INTERVAL, MAINTENANCE_STATE_FILE
-from sloth.runtime.maintenance.code_bundle import select_pins
+from sloth.model.maintenance_settings import MAINTENANCE_INTERVAL, MAINTENANCE_STATE_FILE
+from sloth.runtime.maintenance.pack_sloth_code import select_pins
 from tests.applications.sites.stage import issue_certificate
 from tests.e2e.cluster import eventually
 from tests.realistic_lab.miniflux import NEW, PASSWORD, REPOSITORY, write_image

@@ -13,7 +13,7 @@ import pytest
 
 from sloth.config.load import load
 from sloth.mesh.tailscale.node_steps import build_required_policy
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from tests import tools
 from tests.e2e.cluster import docker, eventually
 from tests.e2e.conftest import pods

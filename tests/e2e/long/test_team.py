@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.node_setup.state_copy import LOCK_FILE
 from sloth.ssh.keys import generate_key_pair
 from tests.e2e.cluster import eventually

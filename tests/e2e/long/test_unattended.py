@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from sloth.node_setup.maintenance.steps import SECRETS
+from sloth.node_setup.maintenance.install_and_remove_steps import SECRETS
 from tests.lab.apt_archive import Archive
 from tests.realistic_lab.unattended import HOSTS, unattended_hosts
 

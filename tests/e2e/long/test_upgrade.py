@@ -14,7 +14,7 @@ import pytest
 
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.model.versions import parse_version
+from sloth.model.kubernetes_version_rules import parse_version
 from tests.e2e.cluster import eventually
 from tests.e2e.test_ha import load_image
 

@@ -9,8 +9,8 @@ import shutil
 import pytest
 
 from sloth import registry
-from sloth.contracts.artifact_delivery import FOLDER
-from sloth.model.artifact import Delivery
+from sloth.contracts.artifact_install_steps import FOLDER
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.spec import ClusterSpec
 from tests.e2e.cluster import docker
 from tests.e2e.release_servers import built_releases

@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.long.test_site_health import server  # noqa: F401
 from tests.lab.apt_archive import Archive

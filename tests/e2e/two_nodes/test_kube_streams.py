@@ -15,8 +15,8 @@ from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import AsyncClient, Client
 from sloth.kube.retry import Policy
 from sloth.kube.streams import pod_requests, process
-from sloth.model.options import Options
-from sloth.runtime import api_access as reach
+from sloth.model.common_command_options import Options
+from sloth.runtime import connect_kubernetes_client as reach
 from tests.e2e.cluster import SLOTH, eventually
 from tests.kube.streams.cases import CASES, COPIES, grown, tree
 

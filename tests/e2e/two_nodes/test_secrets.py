@@ -37,7 +37,7 @@ def node_secrets(bed, node):
 def support_file(bed):
     """Name and text of everything in a support file."""
     from sloth.model.secret import Secret
-    from sloth.operations.support.bundle import unpack_bundle
+    from sloth.operations.support.write_and_unpack_bundle import unpack_bundle
 
     made = bed.json("support", "create", "help.sloth", "--lines", "100000")["data"]
     unpack_bundle(bed.folder / "help.sloth", Secret(made["passphrase"], known=False), bed.folder)

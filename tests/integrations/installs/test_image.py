@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.mirror.actions import create_mirror
 from tests.cli.pipeline import Pipeline
 from tests.integrations.installs.conftest import run, timed
@@ -32,7 +32,7 @@ CLOUDS = """
 import inspect, obstore, pulumi.automation, google.auth.transport.requests, botocore.session
 inspect.getsourcefile = lambda thing: f"/source/{thing.__module__.replace('.', '/')}.py"  # the fakes read the SDKs' source
 from sloth import registry
-from sloth.clouds.placement import catalogue_request
+from sloth.clouds.choose_size_location_image import catalogue_request
 from sloth.pulumi import plugins, stack
 from tests.clouds import graph, specs
 for cloud in map(registry.provider, ("aws", "gcp", "hcloud")):

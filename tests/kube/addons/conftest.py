@@ -95,8 +95,8 @@ def jobs(shop):
 
 @pytest.fixture
 def app(real_world, admin, monkeypatch):
-    monkeypatch.setattr("sloth.applications.rollout.STUCK_SECONDS", 0)
-    monkeypatch.setattr("sloth.applications.migration.STUCK_SECONDS", 0)
+    monkeypatch.setattr("sloth.applications.await_and_diagnose_rollout.STUCK_SECONDS", 0)
+    monkeypatch.setattr("sloth.applications.run_migration_job.STUCK_SECONDS", 0)
     made = App(real_world, admin)
     with made.runner:
         made.deploy()

@@ -9,11 +9,11 @@ import pytest
 from sloth.addon_manager.definition import load_addon
 from sloth.addon_manager.installer import compare_addons
 from sloth.addon_manager.removal import remove
-from sloth.addon_manager.render import KEEP
-from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.addon_manager.render_manifest_templates import KEEP
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, build_cluster_facts
 from sloth.artifacts.mirror_layout import Variant
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.artifact import Delivery
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests import release_files
 

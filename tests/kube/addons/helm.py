@@ -1,6 +1,6 @@
 """The real Helm for tests: conda-forge's build of the version that sloth pins."""
 
-from sloth.manifests.helm import VERSION
+from sloth.manifests.run_helm import VERSION
 from tests.tools import conda
 
 

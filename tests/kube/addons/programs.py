@@ -10,10 +10,10 @@ import pytest
 import yaml
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, build_cluster_facts
 from sloth.artifacts.mirror_layout import Variant
 from sloth.kube.wire import Request, dumps, ok
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.real import RealKube, binary
 from tests.mirrored import mirror

@@ -8,10 +8,10 @@ from unittest.mock import patch
 
 import pytest
 
-from sloth.addon_manager.helm_storage import unpack_release
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.decode_helm_release_secrets import unpack_release
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import Installer
-from sloth.addon_manager.render import with_addon_labels, with_config_digests
+from sloth.addon_manager.render_manifest_templates import with_addon_labels, with_config_digests
 from sloth.cluster.plan_action import show_plan
 from sloth.errors import KubernetesError
 from sloth.manifests.chart_files import read_objects

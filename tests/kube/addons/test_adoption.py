@@ -4,15 +4,15 @@ import json
 
 import pytest
 
-from sloth.addon_manager.installation import ExternalInstallation
+from sloth.addon_manager.desired_installation_types import ExternalInstallation
 from sloth.addon_manager.installer import Installer, compare_addons
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.secret_encryption import KeySeal
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.manifests.encrypt_history_secrets import KeySeal
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.version_actions import roll_back, show_history
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back, show_history
 from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, HOOK, LOOKUP, ONCE, RANDOM, refusal
 from tests.kube.addons.test_chart_losses import SECRET, as_hook, remove
 from tests.kube.addons.test_interrupted import cut_off

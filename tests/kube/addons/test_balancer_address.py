@@ -9,17 +9,21 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.cluster import ingress_balancer
-from sloth.health.cluster_view import BALANCER_EVENTS, BALANCERS, View
+from sloth.cluster import await_ingress_balancer
 from sloth.health.load_balancers import build_balancers_query, build_service_events_query, check_addresses, expects_balancers
+from sloth.health.rule_input_types import BALANCER_EVENTS, BALANCERS, View
 from sloth.kube import Client, threads
-from sloth.managed.health import _list_balancers
-from sloth.model.facts import Facts
+from sloth.managed.collect_health_data import _list_balancers
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.addons.test_fit_cluster import kubeconfig_for
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/cluster/ingress_balancer.py", "sloth/health/load_balancers.py", "sloth/kube/workloads/load_balancers.py")
+COVERS = (
+    "sloth/cluster/await_ingress_balancer.py",
+    "sloth/health/load_balancers.py",
+    "sloth/kube/workloads/explain_pending_load_balancer.py",
+)
 
 START, NEVER = datetime(2026, 1, 1, tzinfo=UTC), float("inf")
 LIMIT = "Error syncing load balancer: failed to ensure load balancer: limit exceeded"
@@ -68,8 +72,8 @@ class Timeline:
 
 def end_up(monkeypatch, api, controller, traefik=TRAEFIK):
     """Return the failure and the warnings of the wait."""
-    monkeypatch.setattr(ingress_balancer, "datetime", api)
-    monkeypatch.setattr(ingress_balancer, "stretched", float)
+    monkeypatch.setattr(await_ingress_balancer, "datetime", api)
+    monkeypatch.setattr(await_ingress_balancer, "stretched", float)
     monkeypatch.setattr(threads, "sleep", api.sleep)
     warnings = []
 
@@ -80,7 +84,7 @@ def end_up(monkeypatch, api, controller, traefik=TRAEFIK):
 
     made = cluster("cp-1", joined=("cp-1",), states={"cp-1": "joined"})
     made = replace(made, spec=replace(made.spec, addons=(traefik, AddonSpec(name=controller))))
-    return ingress_balancer.await_ingress_balancer(Mock(is_managed=False, elapsed=10, run=run), made), warnings
+    return await_ingress_balancer.await_ingress_balancer(Mock(is_managed=False, elapsed=10, run=run), made), warnings
 
 
 @pytest.mark.parametrize(
@@ -175,7 +179,7 @@ def test_up_and_status_read_the_refusal_from_a_real_api_server(real_server, kube
         about = {"kind": "Service", "uid": uid, **meta}
         client.create({**event(0, LIMIT), "apiVersion": "v1", "kind": "Event", "metadata": meta, "involvedObject": about})
         try:
-            assert ingress_balancer.AwaitAddress("default", "refused", True, 0)._read(client).reason == LIMIT
+            assert await_ingress_balancer.AwaitAddress("default", "refused", True, 0)._read(client).reason == LIMIT
             (found,) = check({key: subprocess.check_output(["sh", "-c", ask], text=True) for key, ask in asks.items()})
             assert (found.subject, found.code) == ("default/refused", "load-balancer-failed")
             services, events = _list_balancers(client, None)

@@ -12,15 +12,15 @@ from jsonschema import Draft202012Validator
 from sloth import registry
 from sloth.addon_manager.apply_set import get_apply_set_name
 from sloth.addon_manager.definition import catalogue, get_go_sources_directory, load_addon
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import compare_addons
 from sloth.addon_manager.reference_docs import describe_file_origin, render_addon_list
 from sloth.addon_manager.removal import remove
-from sloth.addon_manager.render import build_reference_scope, substitute_references
-from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.addon_manager.render_manifest_templates import build_reference_scope, substitute_references
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, build_cluster_facts
 from sloth.artifacts.mirror_layout import Variant
-from sloth.files.yaml_writer import yaml_text
-from sloth.model.artifact import Delivery
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.addons.contract import assert_untainted_images_tolerate_nothing
 from tests.runner.suites import SUITES

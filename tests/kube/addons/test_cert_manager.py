@@ -7,9 +7,9 @@ import pytest
 import yaml
 from cryptography import x509
 
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import compare_addons
-from sloth.addon_manager.probes import run_probe
+from sloth.addon_manager.run_readiness_probes import run_probe
 from sloth.kube import ApiError, Client
 from tests.kube.addons.programs import Programs
 from tests.ports import free_port

@@ -5,22 +5,22 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster import up_action
-from sloth.cluster.command_requirements import UP
+from sloth.cluster import create_or_update_cluster
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.up_and_plan_requirements import UP
 from sloth.errors import ConfigError, SlothError, StateError
 from sloth.manifests.chart_files import read_chart
 from sloth.operations.addons.actions import plan_addons
-from sloth.operations.addons.version_actions import roll_back
-from sloth.operations.backup.after_restore import _compare_addons
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back
 from sloth.operations.backup.command_requirements import RESTORE
 from sloth.operations.backup.phase_restore import FinishRestore
+from sloth.operations.backup.reapply_spec_after_restore import _compare_addons
 from sloth.operations.health.drift_action import show_drift
 from sloth.operations.nodes.action_add_remove import add_nodes, remove_nodes, replace_nodes
 from sloth.operations.recover.flow import up_phases_for_repair
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import run_context
 from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_verbs import up
 
@@ -28,14 +28,14 @@ COVERS = (
     "sloth/operations/addons",
     "sloth/phases/addons/apply.py",
     "sloth/phases/addons/losses.py",
-    "sloth/runtime/addon_paths.py",
+    "sloth/runtime/check_addon_files.py",
     "sloth/operations/health/phase_addon_drift.py",
-    "sloth/operations/backup/phase_addons.py",
+    "sloth/operations/backup/phase_record_restored_addons.py",
     "sloth/cluster/addon_preview.py",
     "sloth/manifests/addon_source.py",
     "sloth/operations/recover/flow.py",
     "sloth/manifests/chart_files.py",
-    "sloth/operations/backup/after_restore.py",
+    "sloth/operations/backup/reapply_spec_after_restore.py",
     "sloth/operations/health/drift_action.py",
 )
 
@@ -154,9 +154,11 @@ def test_saved_plan_is_refused_after_an_edit(world, tmp_path, founded, edited):
 def test_edit_while_a_saved_plan_is_applied_is_refused(shop, tmp_path, monkeypatch, fake_client):
     write(shop, config("shop", "seen"))
     show_plan(shop.options, out=tmp_path / "saved.plan")
-    run = up_action.open_change_context
+    run = create_or_update_cluster.open_change_context
     monkeypatch.setattr(
-        up_action, "open_change_context", lambda *words, **more: write(shop, config("shop", "late")) or run(*words, **more)
+        create_or_update_cluster,
+        "open_change_context",
+        lambda *words, **more: write(shop, config("shop", "late")) or run(*words, **more),
     )
     with pytest.raises(StateError, match="has changed while"):
         bring_up(shop.options, yes=False, plan=tmp_path / "saved.plan")
@@ -249,7 +251,9 @@ def test_history_outlives_the_passphrase(shop, fake_client, monkeypatch):
     for text in ("one", "two"):
         write(shop, secret(text))
         up(shop)
-    monkeypatch.setattr("sloth.manifests.secret_encryption.KeySeal.open", lambda *_: pytest.fail("the user's key was needed"))
+    monkeypatch.setattr(
+        "sloth.manifests.encrypt_history_secrets.KeySeal.open", lambda *_: pytest.fail("the user's key was needed")
+    )
     roll_back(shop.options, "shop", yes=True)
     assert plan_addons(shop.options, ()).data["changes"][0]["action"] == "change"
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.addon_manager.hook_pods import find_problems
+from sloth.addon_manager.diagnose_hook_pods import find_problems
 from sloth.errors import KubernetesError
-from sloth.operations.addons.version_actions import roll_back
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back
 from tests.kube.addons.shop import CONFIG, HOOK
 from tests.kube.addons.test_verbs import up
 
@@ -43,17 +43,17 @@ def test_hook_that_never_starts_says_why_and_does_not_block_its_correction(shop,
     shop.write(HOOK % ("name: migrate", 'pre-install", helm.sh/hook-delete-policy: "hook-succeeded'), CONFIG % "one")
     shop.specify(values={"image": "mistyped"})
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.addon_manager.hooks.HOOK_TIMEOUT", 2.0)
-        patch.setattr("sloth.addon_manager.hooks._QUIET", 0.0)
-        patch.setattr("sloth.addon_manager.hooks._WATCH", 0.1)
-        patch.setattr("sloth.addon_manager.hooks.find_problems", lambda *_: ["no such image"])
+        patch.setattr("sloth.addon_manager.run_helm_hooks.HOOK_TIMEOUT", 2.0)
+        patch.setattr("sloth.addon_manager.run_helm_hooks._QUIET", 0.0)
+        patch.setattr("sloth.addon_manager.run_helm_hooks._WATCH", 0.1)
+        patch.setattr("sloth.addon_manager.run_helm_hooks.find_problems", lambda *_: ["no such image"])
         with pytest.raises(KubernetesError) as caught:
             up(shop.world)
     assert (caught.value.detail.startswith("timed out"), caught.value.detail.endswith("no such image")) == (True, True)
     assert capsys.readouterr().err.count("still waiting for Job migrate: no such image") == 1
     shop.specify()
     monkeypatch.setattr(
-        "sloth.addon_manager.hooks._wait_for_hook", lambda live, *_: "" if "fine" in str(live["spec"]) else "old Job"
+        "sloth.addon_manager.run_helm_hooks._wait_for_hook", lambda live, *_: "" if "fine" in str(live["spec"]) else "old Job"
     )
     up(shop.world)
     assert shop.revisions() == ["deployed"]
@@ -74,7 +74,7 @@ def test_rollback_after_failed_upgrades_leads_to_the_deployed_revision(shop, job
 
 
 def test_failed_revisions_do_not_push_out_the_one_to_roll_back_to(shop, jobs, monkeypatch):
-    monkeypatch.setattr("sloth.addon_manager.helm_releases.MAX_REVISIONS", 2)
+    monkeypatch.setattr("sloth.addon_manager.helm_revision_store.MAX_REVISIONS", 2)
     shop.write(CONFIG % "{{ .Values.text }}", HOOK % ("name: migrate", "pre-upgrade"))
     up(shop.world)
     shop.specify(values={"image": "fail"})

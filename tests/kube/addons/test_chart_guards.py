@@ -6,10 +6,10 @@ import re
 
 import pytest
 
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.operations.addons.actions import apply_addons
-from sloth.operations.addons.version_actions import roll_back
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back
 from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, LOOKUP, RANDOM, refusal
 from tests.kube.addons.test_chart_losses import SECRET, STATEFUL, as_hook, create_claim, fill, remove
 from tests.kube.addons.test_chart_renderings import ZONES, set_zones

@@ -9,19 +9,19 @@ import pytest
 from sloth.addon_manager import removal
 from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.addon_manager.data_loss_consent import Consent
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import Installer
-from sloth.addon_manager.render import with_addon_labels
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
+from sloth.addon_manager.render_upstream_chart import render_upstream_chart
 from sloth.addon_manager.rollback import roll_back_addon
 from sloth.addon_manager.rollback_target import Target
-from sloth.addon_manager.upstream_chart import render_upstream_chart
 from sloth.errors import UsageError
 from sloth.kube import Client
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.secret_encryption import KeySeal
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.manifests.encrypt_history_secrets import KeySeal
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import apply_addons, plan_addons, remove_addon
-from sloth.operations.addons.version_actions import roll_back
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back
 from tests.kube.addons.shop import CLAIM, CONFIG, LOOKUP, RANDOM, refusal
 from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_sources import write

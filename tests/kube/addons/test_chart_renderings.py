@@ -5,12 +5,12 @@ from dataclasses import asdict, replace
 
 import pytest
 
-from sloth.addon_manager.chart_release import ChartRelease
-from sloth.addon_manager.comparison import keyed_digest
-from sloth.addon_manager.helm_releases import Origin
+from sloth.addon_manager.describe_addon_changes import keyed_digest
+from sloth.addon_manager.helm_revision_store import Origin
+from sloth.addon_manager.plan_chart_revision import ChartRelease
 from sloth.addon_manager.rendering_diff import blank_fields, find_differences
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import StateError
 from sloth.operations.addons.actions import remove_addon
 from sloth.operations.health.drift_action import show_drift
@@ -115,7 +115,7 @@ def test_revision_of_an_earlier_sloth_stays_and_keeps_its_password(shop, monkeyp
         first, second = (self.chart.render(self.client, 1).objects for _ in range(2))
         random = list(find_differences(first, second))
         former = {"fingerprint": keyed_digest(self.key, blank_fields(first, random)), "random": random, "confidential": False}
-        patch.setattr("sloth.addon_manager.helm_releases.asdict", lambda state: asdict(state) | former)
+        patch.setattr("sloth.addon_manager.helm_revision_store.asdict", lambda state: asdict(state) | former)
         return replace(release, origin=Origin())
 
     shop.write(UNORDERED, RANDOM, ZONES)

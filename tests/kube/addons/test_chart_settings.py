@@ -8,7 +8,7 @@ from sloth.cluster.plan_action import show_plan
 from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.kube import Client
 from sloth.operations.addons.actions import apply_addons, remove_addon
-from sloth.operations.addons.version_actions import roll_back
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back
 from tests.kube.addons.shop import CLAIM, CONFIG, DEPLOYMENT, HOOK, RANDOM, install_without_release
 from tests.kube.addons.test_chart_guards import SHARED
 from tests.kube.addons.test_chart_losses import as_hook

@@ -9,11 +9,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import CredentialsError, KubernetesError, SlothError, StateError, UsageError
 from sloth.operations.addons.actions import apply_addons, plan_addons, remove_addon
-from sloth.operations.addons.version_actions import roll_back
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back
 from tests.kube.addons.shop import CONFIG, DEPLOYMENT, HOOK, LOOKUP, ONCE, RANDOM, install_without_release
 from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_verbs import up
@@ -77,7 +77,7 @@ def test_failed_upgrade_can_be_taken_back_or_repeated(shop, monkeypatch):
     def fail_upgrade():
         shop.specify(values={"text": "two"})
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-            patch.setattr("sloth.addon_manager.external.ExternalAddon._apply", Mock(side_effect=KeyboardInterrupt))
+            patch.setattr("sloth.addon_manager.install_external_addon.ExternalAddon._apply", Mock(side_effect=KeyboardInterrupt))
             up(shop.world)
 
     shop.write(RANDOM.replace("{{ randAlphaNum 20 }}", '"{{ .Values.text }}-{{ randAlphaNum 20 }}"'))

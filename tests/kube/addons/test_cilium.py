@@ -7,15 +7,15 @@ import pytest
 
 from sloth.addon_manager.definition import load_addon
 from sloth.addon_manager.installer import compare_addons
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.errors import UsageError
 from sloth.kube import Client
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.record import NodeRecord, Record
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from tests.unit.node_setup.test_kube_proxy import KUBEADM, cluster_of
 
-COVERS = ("sloth/manifests/external_addon.py",)
+COVERS = ("sloth/manifests/addon_source_cache.py",)
 
 BESIDE = {"network": {"cni": "cilium"}}
 INSTEAD = {"network": {"cni": "cilium", "kubeProxy": {"enabled": False}}}
@@ -37,7 +37,7 @@ def chart_values(client, tmp_path, monkeypatch):
     chart = Artifact(name="cilium-chart", version="1", kind="file", sha256="", size=0, file="chart")
     given = []
     monkeypatch.setattr(
-        "sloth.addon_manager.upstream_chart.render_upstream_chart", lambda spec, **_: given.append(spec.values) or []
+        "sloth.addon_manager.render_upstream_chart.render_upstream_chart", lambda spec, **_: given.append(spec.values) or []
     )
 
     def read(fields, record):

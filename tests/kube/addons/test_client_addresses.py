@@ -7,11 +7,11 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth import registry
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.artifacts.mirror_layout import Variant
 from sloth.cli.main import app
 from sloth.errors import ConfigError
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from tests.cli.test_init_file import IDS
 from tests.kube.addons.test_clouds import addon_spec, cluster_of, of, rendered, text
 from tests.unit.autoscaler.test_spec import spec_of

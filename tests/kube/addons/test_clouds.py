@@ -6,21 +6,21 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.addon_manager.selection import chosen
-from sloth.addon_manager.stored_secrets import list_stored_secrets
+from sloth.addon_manager.list_stored_secret_references import list_stored_secrets
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.artifacts.mirror_layout import Variant
 from sloth.config.default_addons import with_defaults
 from sloth.kube import Client
 from sloth.kube.wire import Request, ok
-from sloth.model.artifact import Delivery
-from sloth.model.cloud import Catalogue, Size
-from sloth.model.cluster import Cluster
-from sloth.model.record import Record
+from sloth.model.cloud_plugin_types import Catalogue, Size
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.autoscaler.grpc_messages import get_message_class
 from sloth.operations.autoscaler.node_template import build_node_template
 from sloth.phases.machines.create import build_node
-from sloth.phases.plan import plan_node_changes
-from sloth.pulumi.stack_layout import build_placement_settings
+from sloth.phases.plan_node_changes import plan_node_changes
+from sloth.pulumi.assign_servers_to_stacks import build_placement_settings
 from tests.unit.autoscaler import test_spec
 from tests.unit.autoscaler.test_spec import problems, spec_of
 

@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app as command_line
 
-COVERS = ("sloth/addon_manager/live_secrets.py",)
+COVERS = ("sloth/addon_manager/read_live_environment_secrets.py",)
 
 pytestmark = pytest.mark.kube
 

@@ -12,11 +12,11 @@ import pytest
 from sloth.errors import ConfigError, SlothError, UsageError
 from sloth.manifests.source_pins import SourcePins
 from sloth.operations.addons.actions import list_addons, plan_addons, remove_addon, show_addon
-from sloth.operations.addons.version_actions import roll_back, upgrade_addon
-from sloth.runtime.spec import load
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back, upgrade_addon
+from sloth.runtime.load_spec_and_state import load
 from tests.kube.addons.test_verbs import up
 
-COVERS = ("sloth/operations/addons/version_actions.py", "sloth/manifests/source_pins.py")
+COVERS = ("sloth/operations/addons/upgrade_and_rollback_actions.py", "sloth/manifests/source_pins.py")
 
 CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\ndata: {text: %s, more: x}\n"
 

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.addon_manager.definition import catalogue, load_addon
-from sloth.artifacts.addon_file import list_download_urls
+from sloth.artifacts.download_addon_manifests import list_download_urls
 from sloth.artifacts.mirror_layout import Variant
 from tests import release_files
 

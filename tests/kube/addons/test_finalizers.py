@@ -5,9 +5,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sloth.addon_manager import removal
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import compare_addons
-from sloth.addon_manager.render import with_addon_labels
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
 from tests.kube.addons.test_bundled import definition
 
 SOURCE = "example.com/v1/Source"

@@ -10,13 +10,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
-from sloth.addon_manager.user_images import find_user_images
+from sloth.addon_manager.find_user_specified_images import find_user_images
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, build_cluster_facts
 from sloth.artifacts.mirror_layout import Variant
 from sloth.kube import Client
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.node_step_types import Put
 from sloth.model.spec import AddonSpec, AutoscaleSpec
-from sloth.model.step import Put
 from sloth.phases.addons.packages import AddonPackages
 from tests import tools
 from tests.unit.distributions.kubeadm.clusters import cluster

@@ -7,17 +7,17 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from sloth.cluster.change import site_checks
+from sloth.cluster.change import check_websites_after_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.gitops.reconcile_loop import has_failed, reconcile_once
-from sloth.health.observation import Observation, Site, Visit
-from sloth.model.record import FIRST_SCHEMA
+from sloth.health.app_observation_types import Observation, Site, Visit
+from sloth.model.saved_cluster_state import FIRST_SCHEMA
 from sloth.operations.addons.actions import apply_addons
 from sloth.operations.nodes.action_add_remove import add_nodes
 from sloth.operations.reconcile import preview
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 from tests.applications.kube.application import App
 from tests.assistant.repository import Repository, write_spec
 from tests.kube.addons.shop import CLAIM, CONFIG, HOOK, RANDOM
@@ -28,7 +28,7 @@ COVERS = (
     "sloth/phases/addons/apply.py",
     "sloth/phases/addons/removal.py",
     "sloth/addon_manager/installer.py",
-    "sloth/cluster/change/site_checks.py",
+    "sloth/cluster/change/check_websites_after_up.py",
     "sloth/operations/reconcile",
     "sloth/gitops/reconcile_loop.py",
 )
@@ -228,12 +228,14 @@ class TestWithTheRealServer:
         def run_with(status):
             visit = Visit(status=status, failure="responds with 500" if status == 500 else "")
             seen = Observation(site=Site(domains=["shop.test"], visit=visit))
-            monkeypatch.setattr(site_checks, "observe_applications", lambda *_: {app.name: seen})
+            monkeypatch.setattr(check_websites_after_up, "observe_applications", lambda *_: {app.name: seen})
             return run_up(app.world).exit
 
-        monkeypatch.setattr(site_checks, "sleep", lambda _: None)
+        monkeypatch.setattr(check_websites_after_up, "sleep", lambda _: None)
         monkeypatch.setattr(
-            site_checks, "check_public_route", lambda site, _: site_checks.PublicRoute(site.url, problems=["not in DNS yet"])
+            check_websites_after_up,
+            "check_public_route",
+            lambda site, _: check_websites_after_up.PublicRoute(site.url, problems=["not in DNS yet"]),
         )
         app.write(image="shop:2")
         assert [run_with(status) for status in (500, 500, 200, 500)] == [4, 4, 0, 0]
@@ -244,14 +246,16 @@ class TestWithTheRealServer:
     def test_up_fails_while_a_changed_ingress_controller_cannot_reach_a_site(self, app, monkeypatch, status, exits):
         def run_with(status):
             seen = Observation(site=Site(domains=["shop.test"], visit=Visit(status=status, failure="fails" * (status != 200))))
-            monkeypatch.setattr(site_checks, "observe_applications", lambda *_: {app.name: seen})
+            monkeypatch.setattr(check_websites_after_up, "observe_applications", lambda *_: {app.name: seen})
             return run_up(app.world).exit
 
-        monkeypatch.setattr(site_checks, "sleep", lambda _: None)
-        monkeypatch.setattr(site_checks, "check_public_route", lambda site, _: site_checks.PublicRoute(site.url))
+        monkeypatch.setattr(check_websites_after_up, "sleep", lambda _: None)
+        monkeypatch.setattr(
+            check_websites_after_up, "check_public_route", lambda site, _: check_websites_after_up.PublicRoute(site.url)
+        )
         assert run_with(200) == 0
         router = {"name": f"r{app.name}", "path": "router.yaml", "namespace": app.name}
-        monkeypatch.setattr(site_checks, "list_ingress_addons", lambda _: [router["name"]])
+        monkeypatch.setattr(check_websites_after_up, "list_ingress_addons", lambda _: [router["name"]])
         (app.world.directory / "router.yaml").write_text(json.dumps(config("router")))
         app.write(before=[router])
         assert [run_with(each) for each in (status, status, 200)] == exits
@@ -268,7 +272,7 @@ class TestWithTheRealServer:
                 reconcile()
             assert len(app.runner.ran["served"]) == before + 1
 
-        monkeypatch.setattr("sloth.applications.rollout.STUCK_SECONDS", 0)
+        monkeypatch.setattr("sloth.applications.await_and_diagnose_rollout.STUCK_SECONDS", 0)
         app = App(real_world, admin)
         with app.runner:
             reconcile = push("shop:1")

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.model.phase import Api, Say
+from sloth.model.phase_and_request_types import Api, Say
 from sloth.runtime.images.unpin_old_tags import Release
 from tests.applications.kube.test_deploys import deploy
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster

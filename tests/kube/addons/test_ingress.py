@@ -2,12 +2,12 @@
 
 import pytest
 
-from sloth.addon_manager.ingress import has_ingress
-from sloth.model.options import Options
+from sloth.addon_manager.locate_ingress_controller import has_ingress
+from sloth.model.common_command_options import Options
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec
-from sloth.operations.health.table import print_ingress
+from sloth.operations.health.print_command_output import print_ingress
 
-COVERS = ("sloth/operations/health/table.py",)
+COVERS = ("sloth/operations/health/print_command_output.py",)
 
 
 @pytest.mark.parametrize(

@@ -4,10 +4,10 @@ from functools import partial
 
 import pytest
 
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import Installer, compare_addons
 from sloth.addon_manager.removal import remove
-from sloth.addon_manager.render import with_addon_labels
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.kube.wire import Request

@@ -13,11 +13,11 @@ import pytest
 from cryptography import x509
 
 from sloth.addon_manager.carry_generated_values import KeptValues
-from sloth.addon_manager.random_text import decode_embedded_base64, encode_embedded_base64
-from sloth.kube.secret_data import fold_string_data
+from sloth.addon_manager.locate_random_values_in_text import decode_embedded_base64, encode_embedded_base64
+from sloth.kube.convert_secret_string_data import fold_string_data
 from sloth.manifests.chart_files import read_objects
 
-COVERS = ("sloth/addon_manager/carry_generated_values.py", "sloth/addon_manager/random_text.py")
+COVERS = ("sloth/addon_manager/carry_generated_values.py", "sloth/addon_manager/locate_random_values_in_text.py")
 
 EVERYWHERE = """
 {{- $password := .Values.password | default (GENERATOR) }}

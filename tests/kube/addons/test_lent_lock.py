@@ -8,16 +8,16 @@ import pytest
 
 from sloth import registry
 from sloth.addon_manager.installer import Installer
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import Interrupted, SlothError, StateError
-from sloth.model.command_needs import READING, Command
+from sloth.model.command_preconditions import READING, Command
 from sloth.phases.hosts.unpin_images import UnpinImages
 from sloth.registry import addon as find_addon
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import load
-from sloth.runtime.state_sync import lock_lending
-from sloth.runtime.state_sync.node_guard import NodeGuard
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import RunContext, run_context
+from sloth.runtime.state_sync import lend_lock_to_autoscaler
+from sloth.runtime.state_sync.compare_and_update_replicas import NodeGuard
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.test_clouds import clouds  # noqa: F401  fixture
 from tests.unit.autoscaler.test_on_nodes import Server, cloud  # noqa: F401  fixture
@@ -25,9 +25,9 @@ from tests.unit.commands import toy_state
 
 pytestmark = pytest.mark.kube
 COVERS = (
-    "sloth/runtime/state_sync/lock_lending.py",
-    "sloth/runtime/state_sync/node_guard.py",
-    "sloth/runtime/state_sync/node_lock.py",
+    "sloth/runtime/state_sync/lend_lock_to_autoscaler.py",
+    "sloth/runtime/state_sync/compare_and_update_replicas.py",
+    "sloth/runtime/state_sync/lock_between_computers.py",
 )
 SPEC = """apiVersion: sloth.dev/v1
 kind: Cluster
@@ -107,7 +107,7 @@ def world(real_world, monkeypatch):
 @pytest.fixture
 def scene(cloud, admin, monkeypatch):  # noqa: F811
     cloud.monkeypatch = monkeypatch
-    monkeypatch.setattr(lock_lending, "INTERVAL", 0.02)
+    monkeypatch.setattr(lend_lock_to_autoscaler, "INTERVAL", 0.02)
     pod = {"metadata": {"name": "large"}, "spec": {"containers": [{"name": "c", "image": "i"}], "serviceAccountName": "large"}}
     admin.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "large"}}, "default")
     admin.create({"apiVersion": "v1", "kind": "Pod", **pod}, "default")

@@ -5,17 +5,17 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import Installer, compare_addons
 from sloth.addon_manager.removal import remove
-from sloth.addon_manager.render import with_addon_labels
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
 from sloth.errors import KubernetesError
 from sloth.health import addons
-from sloth.health.cluster_view import ADDONS
+from sloth.health.rule_input_types import ADDONS
 from sloth.kube import Client
-from sloth.managed import health as managed_health
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.facts import Facts
+from sloth.managed import collect_health_data as managed_health
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import plan_addons, show_addon
 from sloth.phases.addons.apply import Addons
@@ -25,7 +25,12 @@ from tests.kube.addons.test_verbs import text, up
 from tests.unit.distributions.kubeadm.clusters import cluster
 from tests.unit.health.views import healthy_view, told_by_all
 
-COVERS = ("sloth/operations/addons", "sloth/phases/addons/apply.py", "sloth/health/addons.py", "sloth/managed/health.py")
+COVERS = (
+    "sloth/operations/addons",
+    "sloth/phases/addons/apply.py",
+    "sloth/health/addons.py",
+    "sloth/managed/collect_health_data.py",
+)
 
 
 def test_the_users_patches_come_last_and_are_shown_apart(world, hello, fake_client, capsys):

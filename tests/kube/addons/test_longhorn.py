@@ -7,16 +7,16 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.addon_manager.longhorn.node_removal import remove_longhorn_node
-from sloth.addon_manager.longhorn.rebuilding import wait_for_replicas
-from sloth.addon_manager.longhorn.replicas import find_best_replica_nodes, read_replicas
+from sloth.addon_manager.longhorn.read_replica_status import find_best_replica_nodes, read_replicas
+from sloth.addon_manager.longhorn.wait_for_replica_rebuild import wait_for_replicas
 from sloth.addon_manager.removal import remove
 from sloth.errors import KubernetesError
 from sloth.kube import threads
-from sloth.operations.backup import longhorn as restore
+from sloth.operations.backup import check_longhorn_restore_risks as restore
 from sloth.phases.drain import build_drain_rules, drain_nodes
 from tests.longhorn import API, FUTURE, PAST, SPACE, Longhorn, ready
 
-COVERS = ("sloth/operations/backup/longhorn.py", "sloth/phases/drain.py")
+COVERS = ("sloth/operations/backup/check_longhorn_restore_risks.py", "sloth/phases/drain.py")
 
 NODES = ONE, TWO, THREE = ("store-1", "store-2", "store-3")
 

@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app as command_line
 
-COVERS = ("sloth/manifests/plan_secrets.py",)
+COVERS = ("sloth/manifests/plan_with_unreadable_secrets.py",)
 
 pytestmark = pytest.mark.kube
 

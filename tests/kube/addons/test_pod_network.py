@@ -7,16 +7,16 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.addon_manager.render import substitute_references
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.render_manifest_templates import substitute_references
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.config.default_addons import with_defaults
 from sloth.errors import ConfigError, KubernetesError
-from sloth.k3s_family.node_state import build_ready_condition
-from sloth.model.facts import Facts
+from sloth.k3s_family.node_membership_steps import build_ready_condition
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.spec import NetworkSpec
 from sloth.node_setup.pod_network import get_cni_config_path
-from sloth.phases.inspect import Inspect
-from sloth.runtime.spec import load
+from sloth.phases.gather_node_facts import Inspect
+from sloth.runtime.load_spec_and_state import load
 from sloth.testing import rehearse
 from tests.kube.addons.test_verbs import up
 from tests.kube.addons.toy import AddonWorld
@@ -109,7 +109,7 @@ def test_only_the_missing_network_is_excused(condition, member):
 
 
 def test_the_smallest_link_of_a_node_decides_calicos_mtu(monkeypatch):
-    monkeypatch.setattr("sloth.phases.inspect.list_host_problems", lambda *_: [])
+    monkeypatch.setattr("sloth.phases.gather_node_facts.list_host_problems", lambda *_: [])
     made = cluster(K3S, spec={"network": NetworkSpec(cni="calico")})
     run = Inspect(K3S).run(replace(made, spec=with_defaults(made.spec, None)))
     next(run)

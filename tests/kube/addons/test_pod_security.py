@@ -11,13 +11,13 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import ApiError, Client
-from sloth.kube.pod_security import ENFORCE, find_violating_workloads, get_pod_template, list_pod_violations
-from sloth.model.options import Options
+from sloth.kube.pod_security_violations import ENFORCE, find_violating_workloads, get_pod_template, list_pod_violations
+from sloth.model.common_command_options import Options
 from sloth.model.secret import Secret
 from sloth.node_setup.audit_log import AUDIT_FOLDER
 from sloth.node_setup.hardening import api_server_files, component_flags
 from sloth.operations.tenants.actions import create_tenant
-from sloth.phases.pod_security import warn_refused_workloads
+from sloth.phases.pod_security_warnings import warn_refused_workloads
 from tests.e2e.cluster import eventually
 from tests.kube.addons.contract import installation
 from tests.kube.addons.helm import helm
@@ -211,7 +211,7 @@ def test_plan_and_up_show_the_servers_warning(server, client, tmp_path, monkeypa
 
 
 def test_a_new_tenant_is_as_strict_as_the_cluster_and_an_older_one_is_named(server, client, monkeypatch):
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda options: server.connection)
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda options: server.connection)
     plain = get_pod_template(loose_workload("StatefulSet", "a", "lab"))
     assert create_tenant(Options(), "lab", None, {}, yes=True).warnings == ()
     assert refusal(client, plain, "lab")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.addon_manager.probes import run_probe
+from sloth.addon_manager.run_readiness_probes import run_probe
 from sloth.kube import ApiError, Client
 
 WEBHOOK = 'failed calling webhook "a.b"'

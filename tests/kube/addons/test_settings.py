@@ -6,18 +6,18 @@ from functools import partial
 
 import pytest
 
-from sloth.addon_manager.helm_releases import Release, Releases, State
-from sloth.addon_manager.ignored_fields import without_ignored
+from sloth.addon_manager.helm_revision_store import Release, Releases, State
+from sloth.addon_manager.preserve_ignored_fields import without_ignored
 from sloth.config.load import load_recorded_spec
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import ConfigError, Interrupted, KubernetesError, UsageError
 from sloth.kube import Client
-from sloth.manifests import helm
+from sloth.manifests import run_helm
 from sloth.model.addon_settings import IgnoreRule, SourceLogin
-from sloth.operations.addons.version_actions import roll_back, show_history
-from sloth.runtime.addon_paths import require_addon_paths
-from sloth.runtime.api_transport import CheckBeforeRequest
-from sloth.runtime.spec import load
+from sloth.operations.addons.upgrade_and_rollback_actions import roll_back, show_history
+from sloth.runtime.check_addon_files import require_addon_paths
+from sloth.runtime.kube_transport_for_phases import CheckBeforeRequest
+from sloth.runtime.load_spec_and_state import load
 from tests.kube.addons.test_sources import CHART, CHART_LAYER, LOGIN, names, packed, publish, with_login, write
 from tests.kube.addons.test_sources import registry as registry  # noqa: PLC0414  fixture
 from tests.kube.addons.test_verbs import text, up
@@ -25,10 +25,10 @@ from tests.unit.artifacts.conftest import secure_web, tls  # noqa: F401  fixture
 from tests.unit.artifacts.web import reply
 
 COVERS = (
-    "sloth/manifests/helm.py",
+    "sloth/manifests/run_helm.py",
     "sloth/model/addon_settings.py",
-    "sloth/runtime/addon_paths.py",
-    "sloth/runtime/api_transport.py",
+    "sloth/runtime/check_addon_files.py",
+    "sloth/runtime/kube_transport_for_phases.py",
 )
 
 
@@ -107,11 +107,11 @@ def test_repository_gets_the_login_and_no_argument_has_it(registry, real_helm, t
     def answer(content, handler):
         return reply(handler, 200, content) if handler.headers["Authorization"] == LOGIN else reply(handler, 401)
 
-    def run_program(command, *rest, run=helm.run_program):
+    def run_program(command, *rest, run=run_helm.run_program):
         assert "correct-horse" not in str(command)
         return run(command, *rest)
 
-    monkeypatch.setattr(helm, "run_program", run_program)
+    monkeypatch.setattr(run_helm, "run_program", run_program)
     monkeypatch.setenv("CHARTS_PASSWORD", "correct-horse")
     entry = {"apiVersion": "v2", "name": "shop", "version": "1.0.0", "urls": ["shop.tgz"]}
     registry.routes["/index.yaml"] = partial(answer, json.dumps({"apiVersion": "v1", "entries": {"shop": [entry]}}).encode())

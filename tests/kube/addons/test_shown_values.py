@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.addon_manager.comparison import describe_changes
+from sloth.addon_manager.describe_addon_changes import describe_changes
 from sloth.kube.applying.field_diff import Field
-from sloth.kube.applying.plan import Change, build_inventory_entry
+from sloth.kube.applying.plan_types import Change, build_inventory_entry
 
 VALUES = {"podAnnotations": {"example.com/team": "shop"}, "service": {"port": 81}, "user": "admin", "password": "hunter2"}
 

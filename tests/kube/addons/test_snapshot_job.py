@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from sloth.addon_manager import snapshot_job
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.addon_manager.snapshot_job import CLASS, LABEL, RefusedError, run_once
 from sloth.backup.pvc_coverage import SCRATCH
 from sloth.backup.volume_selection import pattern_to_regex
@@ -16,7 +16,7 @@ from sloth.config.load import load_recorded_spec
 from tests.kube.addons.contract import delivery
 from tests.managed.services.samples import ZONES, document
 
-COVERS = ("sloth/addon_manager/snapshot_job.py", "sloth/addon_manager/snapshots.py")
+COVERS = ("sloth/addon_manager/snapshot_job.py", "sloth/addon_manager/volume_snapshot_settings.py")
 
 DRIVER = "disks.test"
 

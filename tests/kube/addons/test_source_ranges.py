@@ -10,27 +10,27 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import SlothError
-from sloth.health.cluster_view import BALANCERS, View
 from sloth.health.load_balancers import build_balancers_query, check_addresses, check_source_ranges
+from sloth.health.rule_input_types import BALANCERS, View
 from sloth.kube import AsyncClient, Client
-from sloth.model.facts import Facts
-from sloth.operations.backup.namespace.manifests import UNFINISHED, build_restore_manifest
-from sloth.operations.backup.namespace.plan import Entry
-from sloth.operations.backup.namespace.source_ranges import flag_ignored_source_ranges
+from sloth.model.node_inspection_facts import Facts
+from sloth.operations.backup.namespace.build_restore_manifests import UNFINISHED, build_restore_manifest
+from sloth.operations.backup.namespace.check_load_balancer_ip_ranges import flag_ignored_source_ranges
+from sloth.operations.backup.namespace.plan_restore import Entry
 from sloth.operations.backup.namespace.write_objects import write_all
 from sloth.operations.scan.actions import _Scan
-from sloth.security.finding import ScanReport
-from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored_ranges
+from sloth.security.find_ignored_source_ranges import GROUPS_SINCE, RULES, find_ignored_ranges
+from sloth.security.finding_types import ScanReport
 from tests.kube.addons.test_clouds import addon_spec, cluster_of, of, rendered, text
 from tests.kube.addons.test_fit_cluster import kubeconfig_for
 from tests.unit.health.views import lease
 
 COVERS = (
-    "sloth/security/source_ranges.py",
+    "sloth/security/find_ignored_source_ranges.py",
     "sloth/health/load_balancers.py",
-    "sloth/operations/backup/namespace/manifests.py",
-    "sloth/operations/backup/namespace/plan.py",
-    "sloth/operations/backup/namespace/source_ranges.py",
+    "sloth/operations/backup/namespace/build_restore_manifests.py",
+    "sloth/operations/backup/namespace/plan_restore.py",
+    "sloth/operations/backup/namespace/check_load_balancer_ip_ranges.py",
     "sloth/operations/backup/namespace/write_objects.py",
     "sloth/operations/scan/actions.py",
 )

@@ -14,29 +14,29 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from sloth.addon_manager.hooks import select_hooks
-from sloth.addon_manager.installation import Installation
+from sloth.addon_manager.desired_installation_types import Installation
 from sloth.addon_manager.installer import Installer
 from sloth.addon_manager.object_lookup import name_of
-from sloth.addon_manager.upstream_chart import render_upstream_chart
-from sloth.artifacts.addon_file import CHART_LAYER
+from sloth.addon_manager.render_upstream_chart import render_upstream_chart
+from sloth.addon_manager.run_helm_hooks import select_hooks
+from sloth.artifacts.download_addon_manifests import CHART_LAYER
 from sloth.artifacts.http_download import Http
 from sloth.errors import ConfigError, SlothError
-from sloth.manifests import helm
-from sloth.manifests.api_proxy import serve_api
+from sloth.manifests import run_helm
+from sloth.manifests.addon_source_cache import ExternalAddons
 from sloth.manifests.chart_files import read_chart, read_objects
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.manifests.secret_encryption import KeySeal
+from sloth.manifests.encrypt_history_secrets import KeySeal
+from sloth.manifests.helm_read_only_proxy import serve_api
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, NetworkSpec, RegistryLogin
 from sloth.operations.mirror.actions import create_mirror
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 from tests import tools
 from tests.kube.addons.test_bundled import definition
 from tests.unit.artifacts.conftest import secure_web, tls, web  # noqa: F401  fixtures
 from tests.unit.artifacts.web import reply
 
-COVERS = ("sloth/manifests", "sloth/artifacts/oci_archive.py", "sloth/operations/mirror/actions.py")
+COVERS = ("sloth/manifests", "sloth/artifacts/write_oci_archive.py", "sloth/operations/mirror/actions.py")
 
 CONFIG = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s}\n"
 CHART = {
@@ -337,12 +337,12 @@ def helm_server(web, tmp_path, monkeypatch):  # noqa: F811
     for name in ("PATH", "SLOTH_CACHE_DIR"):
         monkeypatch.setenv(name, str(tmp_path))
     monkeypatch.delenv("SLOTH_ENGINE_MIRROR", raising=False)
-    monkeypatch.setattr(helm, "_RELEASES", web.url)
-    monkeypatch.setattr("sloth.artifacts.provisioning.Http", partial(Http, schemes=frozenset({"http"})))
-    platform = "-".join(helm.get_local_platform())
+    monkeypatch.setattr(run_helm, "_RELEASES", web.url)
+    monkeypatch.setattr("sloth.artifacts.download_or_build_all.Http", partial(Http, schemes=frozenset({"http"})))
+    platform = "-".join(run_helm.get_local_platform())
     archive = packed({f"{platform}/helm": "the program"})
-    web.routes[f"/helm-{helm.VERSION}-{platform}.tar.gz"] = archive
-    web.routes[f"/helm-{helm.VERSION}-{platform}.tar.gz.sha256"] = hashlib.sha256(archive).hexdigest().encode()
+    web.routes[f"/helm-{run_helm.VERSION}-{platform}.tar.gz"] = archive
+    web.routes[f"/helm-{run_helm.VERSION}-{platform}.tar.gz.sha256"] = hashlib.sha256(archive).hexdigest().encode()
     return web
 
 
@@ -350,9 +350,9 @@ def test_helm_is_downloaded_and_held_against_its_checksum(helm_server, tmp_path)
     path = next(each for each in helm_server.routes if each.endswith(".tar.gz"))
     intact, helm_server.routes[path] = helm_server.routes[path], helm_server.routes[path] + b"more"
     with pytest.raises(SlothError, match="cannot be downloaded"):
-        helm.find_helm()
+        run_helm.find_helm()
     helm_server.routes[path] = intact
-    assert (tmp_path / helm.find_helm()).read_text() == "the program"
+    assert (tmp_path / run_helm.find_helm()).read_text() == "the program"
 
 
 def test_mirror_brings_helm_to_a_site_without_its_server(world, helm_server, tmp_path, monkeypatch):
@@ -361,7 +361,7 @@ def test_mirror_brings_helm_to_a_site_without_its_server(world, helm_server, tmp
     create_mirror(world.options, from_source=False, directory=tmp_path / "carried")
     helm_server.routes.clear()
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(tmp_path / "site"))
-    assert (tmp_path / helm.find_helm(str(tmp_path / "carried"))).read_text() == "the program"
+    assert (tmp_path / run_helm.find_helm(str(tmp_path / "carried"))).read_text() == "the program"
 
 
 def test_proxy_only_reads_and_only_with_its_token(fake_client):

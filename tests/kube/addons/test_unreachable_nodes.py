@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.addon_manager.readiness import _is_ready_on_reachable_nodes, describe_blocked_rollouts
-from sloth.kube.applying.inventory import Entry
+from sloth.addon_manager.wait_until_ready import _is_ready_on_reachable_nodes, describe_blocked_rollouts
+from sloth.kube.applying.apply_set_members import Entry
 
 # As the controller reports a DaemonSet whose pod on one of three nodes is not Ready (Kubernetes API, DaemonSetStatus).
 STATUS = {

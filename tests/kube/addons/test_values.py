@@ -8,15 +8,15 @@ import pytest
 import yaml
 
 from sloth.addon_manager import definition
-from sloth.addon_manager.render import CONFIG, with_config_digests
-from sloth.addon_manager.selection import chosen
-from sloth.artifacts.provisioning import ensure_artifacts
-from sloth.cluster.up_action import bring_up
+from sloth.addon_manager.render_manifest_templates import CONFIG, with_config_digests
+from sloth.addon_manager.select_and_order_addons import chosen
+from sloth.artifacts.download_or_build_all import ensure_artifacts
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import ConfigError, CredentialsError
-from sloth.kube.secret_data import fold_string_data
-from sloth.model.artifact import Artifact, Delivery
+from sloth.kube.convert_secret_string_data import fold_string_data
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
 from sloth.operations.addons.actions import show_addon
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 from tests.kube.addons.test_verbs import up
 
 SECRET = """

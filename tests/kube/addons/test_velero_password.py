@@ -6,10 +6,10 @@ import pytest
 
 from sloth.addon_manager.data_loss_consent import Consent
 from sloth.addon_manager.installer import Installer
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.artifacts.mirror_layout import Variant
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.artifact import Delivery
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests.kube.addons.shop import refusal
 

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.addon_manager import definition, selection
-from sloth.cluster.down_action import take_down
+from sloth.addon_manager import definition, select_and_order_addons
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.operations.addons.actions import apply_addons, list_addons, plan_addons, remove_addon, show_addon
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 
 COVERS = ("sloth/operations/addons",)
 
@@ -117,7 +117,7 @@ def test_removal_after_an_edit_by_hand_updates_the_applied_spec(world, is_instal
 def test_a_default_addon_comes_with_new_clusters_only_and_can_be_switched_off(world, hello, fake, fake_client, monkeypatch):
     world.write(control=1, workers=1)
     up(world)
-    monkeypatch.setattr(selection, "catalogue", definition.catalogue)
+    monkeypatch.setattr(select_and_order_addons, "catalogue", definition.catalogue)
     (hello / "addon.yaml").write_text((hello / "addon.yaml").read_text() + "default: [kubeadm]\n")
     definition.load_addon.cache_clear()
     up(world)

@@ -4,18 +4,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.addon_manager import definition, selection
+from sloth.addon_manager import definition, select_and_order_addons
 from sloth.artifacts.lock_file import read_lock
-from sloth.cluster.down_action import take_down
+from sloth.cluster.delete_cluster import take_down
 from sloth.errors import KubernetesError, StateError, UsageError
 from sloth.kube import Client
-from sloth.operations.addons import version_actions as verbs
+from sloth.operations.addons import upgrade_and_rollback_actions as verbs
 from sloth.operations.addons.actions import apply_addons, list_addons
 from sloth.runtime import lock_retry
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 from tests.kube.addons.test_verbs import text, up
 
-COVERS = ("sloth/operations/addons/version_actions.py",)
+COVERS = ("sloth/operations/addons/upgrade_and_rollback_actions.py",)
 
 
 def release(hello, *versions):
@@ -71,7 +71,7 @@ def crashing(fake_client, monkeypatch):
             raise KubernetesError("kube/not-healthy", "its pods crash", hint="sloth health")
         return real(client, *words, **settings)
 
-    monkeypatch.setattr("sloth.addon_manager.readiness._SETTLING", ("ConfigMap",))
+    monkeypatch.setattr("sloth.addon_manager.wait_until_ready._SETTLING", ("ConfigMap",))
     monkeypatch.setattr(Client, "wait", wait)
 
 
@@ -113,7 +113,7 @@ def test_an_upgrade_that_does_not_become_ready_goes_back(newer, fake_client, cra
 
 
 def test_an_addon_that_is_on_by_default_is_upgraded_like_others(world, hello, fake_client, monkeypatch):
-    monkeypatch.setattr(selection, "catalogue", definition.catalogue)  # toy clusters have no defaults otherwise
+    monkeypatch.setattr(select_and_order_addons, "catalogue", definition.catalogue)  # toy clusters have no defaults otherwise
     given = (hello / "addon.yaml").read_text()
     (hello / "addon.yaml").write_text(f"{given}default: [kubeadm]\n")
     definition.load_addon.cache_clear()

@@ -2,7 +2,7 @@
 
 from sloth import registry
 from sloth.kube import Client
-from sloth.runtime import api_transport
+from sloth.runtime import kube_transport_for_phases
 from tests.unit.commands.world import World
 
 ADDON = """
@@ -68,6 +68,6 @@ class AddonWorld(World):
             return Session(fake.connection, dry_run)
 
         monkeypatch.setattr(
-            api_transport, "KubeTransport", lambda *_, **__: type("Transport", (), {"open": staticmethod(opened)})
+            kube_transport_for_phases, "KubeTransport", lambda *_, **__: type("Transport", (), {"open": staticmethod(opened)})
         )
         return self

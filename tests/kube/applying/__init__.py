@@ -2,7 +2,7 @@
 
 COVERS = (
     "sloth/kube/applying",
-    "sloth/cli/kube/plan_text.py",
+    "sloth/cli/kube/format_apply_plan.py",
     "sloth/cli/kube/pruning.py",
     "sloth/cli/kube/manifest_sources.py",
     "sloth/cli/kube/verbs/apply.py",

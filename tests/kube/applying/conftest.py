@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.plan import make_plan
-from sloth.kube.applying.manifests import parse_manifests
+from sloth.kube.applying.parse_manifests import parse_manifests
 from sloth.testing.kube import FakeKube
 from tests.kube.command import command
 

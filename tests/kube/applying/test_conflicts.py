@@ -5,8 +5,8 @@ import yaml
 
 from sloth.errors import ManyErrors
 from sloth.kube import ApiError
-from sloth.kube.applying.inventory import members
-from sloth.kube.applying.plan import ApplySet
+from sloth.kube.applying.apply_set_members import members
+from sloth.kube.applying.plan_types import ApplySet
 from tests.kube.test_contract import config, deployment
 
 TEXT = """\

@@ -14,7 +14,7 @@ from sloth.kube import ApiError, Client
 from sloth.kube._sync.apply import carry_out
 from sloth.kube.applying.field_diff import Field, diff_objects
 from sloth.kube.applying.field_takeover import moved
-from sloth.kube.applying.managed_fields import (
+from sloth.kube.applying.managed_field_set_operations import (
     covers_path,
     intersect_field_sets,
     remove_fields,
@@ -22,11 +22,11 @@ from sloth.kube.applying.managed_fields import (
     subtract_field_set,
     unite_field_sets,
 )
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from tests.kube.conftest import QUICK
 from tests.kube.test_contract import config, deployment
 
-COVERS = ("sloth/kube/well_known.py",)
+COVERS = ("sloth/kube/well_known_annotations_kinds.py",)
 
 
 @pytest.fixture

@@ -8,10 +8,11 @@ from functools import partial
 
 import pytest
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube import Client
 from sloth.kube._sync.history import history, recorded
-from sloth.kube.applying.history import (
+from sloth.kube.applying.plan_types import ApplySet
+from sloth.kube.applying.rollback_history import (
     MAX_STORED_APPLIES,
     NOT_SEALED,
     Note,
@@ -20,14 +21,13 @@ from sloth.kube.applying.history import (
     seal_stored_apply,
     select_stored_apply,
 )
-from sloth.kube.applying.plan import ApplySet
-from sloth.manifests.secret_encryption import KeySeal, RecordSeal
+from sloth.manifests.encrypt_history_secrets import KeySeal, RecordSeal
 from sloth.model.secret import Secret
 from sloth.testing.kube import Fault
 from tests.kube.command import command
 from tests.kube.test_contract import config
 
-COVERS = ("sloth/manifests/secret_encryption.py",)
+COVERS = ("sloth/manifests/encrypt_history_secrets.py",)
 
 VALUE = base64.b64encode(b"very-secret-9").decode()
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}, "data": {"password": VALUE}}
@@ -129,7 +129,7 @@ class Open:
 
 
 def test_many_objects_lie_in_several_config_maps(client, plan, space, monkeypatch):
-    monkeypatch.setattr("sloth.kube.applying.history._MAX_PART_BYTES", 300)
+    monkeypatch.setattr("sloth.kube.applying.rollback_history._MAX_PART_BYTES", 300)
     chosen = ApplySet("app", space)
     items = [config(f"c-{at}", value=hashlib.sha256(bytes([at])).hexdigest()) for at in range(40)]
     recorded(client, plan(*items, chosen=chosen), chosen, Open(), Note(when="now"))
@@ -143,7 +143,7 @@ def test_an_apply_that_broke_off_is_gone_back_from(fake, fake_client):
     from sloth.errors import ManyErrors
     from sloth.kube import ApiError
     from sloth.kube._sync.plan import make_plan
-    from sloth.kube.applying.manifests import parse_manifests
+    from sloth.kube.applying.parse_manifests import parse_manifests
 
     chosen = ApplySet("app", "default")
 
@@ -197,12 +197,12 @@ def test_sealing_a_stored_revision_survives_an_interruption(run, write, client, 
             step()
         return client.manifests.history("app", space)[0]
 
-    monkeypatch.setattr("sloth.kube.applying.history._MAX_PART_BYTES", 120)
+    monkeypatch.setattr("sloth.kube.applying.rollback_history._MAX_PART_BYTES", 120)
     write(config("a", n="plain"))
     chosen, seal = ApplySet("app", space), KeySeal(tmp_path)
     before = objects(client.manifests.history("app", space)[0], chosen, seal)
     assert objects(seal_once(steps), chosen, seal) == before
-    monkeypatch.setattr("sloth.kube.applying.history._MAX_PART_BYTES", 200)  # so that the next attempt needs fewer parts
+    monkeypatch.setattr("sloth.kube.applying.rollback_history._MAX_PART_BYTES", 200)  # so that the next attempt needs fewer parts
     sealed = seal_once(None)
     assert (objects(sealed, chosen, seal), read_public_objects(sealed, chosen)) == (before, [])
     assert client.list("cm", space, labels=NOT_SEALED) == []

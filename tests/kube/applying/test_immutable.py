@@ -5,14 +5,14 @@ import threading
 
 import pytest
 
-from sloth.addon_manager.api_rejections import reword_api_rejection
+from sloth.addon_manager.explain_rejected_objects import reword_api_rejection
 from sloth.errors import KubernetesError, ManyErrors
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube import ApiError
-from sloth.kube.applying.inventory import KEEP
+from sloth.kube.applying.apply_set_members import KEEP
 from tests.kube.test_contract import deployment
 
-COVERS = ("sloth/addon_manager/api_rejections.py",)
+COVERS = ("sloth/addon_manager/explain_rejected_objects.py",)
 
 
 def fixed_config(**data):

@@ -6,15 +6,15 @@ import json
 import pytest
 
 from sloth.errors import UsageError
-from sloth.files import yaml_nodes
-from sloth.files.yaml_nodes import MAX_BYTES, MAX_DEPTH, Composer
-from sloth.files.yaml_writer import yaml_text
+from sloth.files import compose_limited_yaml
+from sloth.files.compose_limited_yaml import MAX_BYTES, MAX_DEPTH, Composer
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube.applying.field_diff import diff_objects
-from sloth.kube.applying.manifests import parse_manifests
-from sloth.manifests import sources
-from sloth.manifests.sources import Sources
+from sloth.kube.applying.parse_manifests import parse_manifests
+from sloth.manifests import read_apply_sources
+from sloth.manifests.read_apply_sources import Sources
 
-COVERS = ("sloth/files/yaml_nodes.py", "sloth/manifests/sources.py")
+COVERS = ("sloth/files/compose_limited_yaml.py", "sloth/manifests/read_apply_sources.py")
 
 HEAD = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n"
 JSON_HEAD = '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, '
@@ -72,9 +72,9 @@ def test_long_number_is_a_text():
 def test_files_share_the_limits(tmp_path, monkeypatch):
     for name in "abc":
         (tmp_path / f"{name}.yaml").write_text(HEAD.replace("name: a", f"name: {name}"))
-    monkeypatch.setattr(yaml_nodes, "MAX_VALUES", 20)
+    monkeypatch.setattr(compose_limited_yaml, "MAX_VALUES", 20)
     assert "c.yaml" in refusal(lambda: parse_manifests(Sources(files=[str(tmp_path)]).read()))
-    monkeypatch.setattr(sources, "MAX_BYTES", 2 * len(HEAD))
+    monkeypatch.setattr(read_apply_sources, "MAX_BYTES", 2 * len(HEAD))
     assert "c.yaml" in refusal(Sources(files=[str(tmp_path)]).read)
 
 

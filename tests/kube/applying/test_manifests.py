@@ -9,12 +9,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import UsageError
-from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
-from sloth.files.yaml_writer import yaml_text
-from sloth.kube.applying.manifests import parse_manifests
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.files.parse_yaml_like_go import UnreadableYaml, decode_yaml_bytes, parse_documents
+from sloth.kube.applying.parse_manifests import parse_manifests
 from tests.kube.applying.readings import LOST, REFUSED, TAKEN, WORDS, A
 
-COVERS = ("sloth/files/go_yaml.py",)
+COVERS = ("sloth/files/parse_yaml_like_go.py",)
 
 HEAD = "apiVersion: sloth.test/v1\nkind: Words\nmetadata: {name: %s}\n"
 

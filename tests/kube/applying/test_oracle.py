@@ -4,10 +4,10 @@ import secrets
 
 import pytest
 
-from sloth.files.yaml_writer import yaml_text
-from sloth.kube.applying.inventory import compute_apply_set_id
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.kube.applying.apply_set_members import compute_apply_set_id
 from sloth.kube.applying.noop_detection import unchanged
-from sloth.kube.applying.plan import ApplySet
+from sloth.kube.applying.plan_types import ApplySet
 from tests.kube.applying.corpus import changed, items
 from tests.kube.test_contract import CRD, config, deployment
 
@@ -156,7 +156,7 @@ def test_kubectl_finds_the_members_of_a_set_by_its_id(apply, client, space, kube
 
 def test_every_object_of_the_corpus_is_valid(client):
     from sloth.kube._sync.schemas import check_all
-    from sloth.kube.applying.manifests import parse_manifests
+    from sloth.kube.applying.parse_manifests import parse_manifests
     from tests.kube.applying.corpus import TEXT
 
     assert CRD["kind"] == "CustomResourceDefinition"

@@ -2,13 +2,13 @@
 
 import pytest
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube import ApiError
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.plan import make_plan
-from sloth.kube.applying.inventory import Entry, compute_apply_set_id, parent
-from sloth.kube.applying.manifests import parse_manifests
-from sloth.kube.applying.plan import ApplySet
+from sloth.kube.applying.apply_set_members import Entry, compute_apply_set_id, parent
+from sloth.kube.applying.parse_manifests import parse_manifests
+from sloth.kube.applying.plan_types import ApplySet
 from sloth.kube.applying.planned_object import PlannedObject
 from tests.kube.test_contract import CRD, config, deployment
 

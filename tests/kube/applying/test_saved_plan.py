@@ -6,7 +6,7 @@ import json
 import pytest
 import yaml
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from tests.kube.test_contract import config, deployment
 
 

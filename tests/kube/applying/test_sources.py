@@ -11,13 +11,13 @@ import threading
 import pytest
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.applying.manifests import parse_manifests
+from sloth.kube.applying.parse_manifests import parse_manifests
 from sloth.manifests.download import LIMIT, download
-from sloth.manifests.renderers import Chart, render_chart, render_kustomization
-from sloth.manifests.sources import Sources
+from sloth.manifests.read_apply_sources import Sources
+from sloth.manifests.render_kustomize_and_helm import Chart, render_chart, render_kustomization
 from tests.kube.addons.helm import helm as helm_folder
 
-COVERS = ("sloth/manifests/sources.py", "sloth/manifests/download.py", "sloth/manifests/renderers.py")
+COVERS = ("sloth/manifests/read_apply_sources.py", "sloth/manifests/download.py", "sloth/manifests/render_kustomize_and_helm.py")
 
 TEXT = b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n"
 

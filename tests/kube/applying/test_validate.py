@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 
 from sloth.kube._sync.schemas import check_all, fetch
 from sloth.kube.applying.field_positions import ItemSelector, locate_field, parse_field_path
-from sloth.kube.applying.manifests import parse_manifests
+from sloth.kube.applying.openapi_schemas import Schema
+from sloth.kube.applying.parse_manifests import parse_manifests
 from sloth.kube.applying.schema_cache import SchemasFile
-from sloth.kube.applying.schemas import Schema
-from sloth.kube.applying.validate import suggest_close_match, validate_object
+from sloth.kube.applying.validate_against_schema import suggest_close_match, validate_object
 from sloth.kube.wire import Answer
 from tests.kube.played import Played
 from tests.kube.test_contract import CRD, config, deployment

@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
 from sloth.cli.kube.verbs.proxy import Filter, serve
 from sloth.errors import UsageError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from tests.kube.test_contract import config
 
 

@@ -80,7 +80,7 @@ def test_shared_object_goes_with_its_last_owner(client):
 
 def test_long_list_is_read_to_its_end(client, owner, monkeypatch):
     client.create(claim("a-first"))
-    monkeypatch.setattr("sloth.kube.losses.reader.PAGE", 1)
+    monkeypatch.setattr("sloth.kube.losses.cached_cluster_reader.PAGE", 1)
     assert "disk" in guarded(delete(client, owner))
 
 

@@ -8,16 +8,20 @@ import pytest
 
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.applying.data_loss_consent import add_losses
-from sloth.kube.applying.plan import Change, Plan, build_inventory_entry
+from sloth.kube.applying.manifests_api_types import Proposal
 from sloth.kube.applying.plan_file import SavedPlan, check_plan_is_current
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.plan_types import Change, Plan, build_inventory_entry
 from sloth.kube.losses import find_losses
-from sloth.kube.masked_values import ALLOW_MASKS
 from sloth.kube.merge_patch import apply_merge_patch
+from sloth.kube.refuse_masked_writes import ALLOW_MASKS
 from sloth.testing.kube import Fault
 from tests.kube.losses.objects import claim, make, secret, stateful_set
 
-COVERS = ("sloth/kube/applying/data_loss_consent.py", "sloth/kube/applying/proposal.py", "sloth/kube/masked_values.py")
+COVERS = (
+    "sloth/kube/applying/data_loss_consent.py",
+    "sloth/kube/applying/manifests_api_types.py",
+    "sloth/kube/refuse_masked_writes.py",
+)
 
 SET = "/apis/apps/v1/namespaces/default/statefulsets"
 RETENTION = {"whenScaled": "Delete", "whenDeleted": "Delete"}

@@ -6,14 +6,14 @@ import pytest
 
 from sloth.analytics.drain_outages import KINDS, build_lean_snapshot, predict_outages
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.losses.concurrent_writers import find_restart_writers, find_second_writers
+from sloth.kube.losses.concurrent_pvc_writers import find_restart_writers, find_second_writers
 from sloth.kube.merge_patch import apply_merge_patch
-from sloth.model.outage import list_drain_steps
-from sloth.operations.certificates.phase_outage import _predict_outages
+from sloth.model.predicted_outage_types import list_drain_steps
+from sloth.operations.certificates.phase_predict_rotation_outage import _predict_outages
 from sloth.testing.kube import Fault
 from tests.kube.losses.objects import CLAIM, OPEN, claim, database, definition, make, reference, version, writer
 
-COVERS = ("sloth/operations/certificates/phase_outage.py",)
+COVERS = ("sloth/operations/certificates/phase_predict_rotation_outage.py",)
 
 DB = writer("Deployment", "db")
 NEW_PODS = {"template": {"metadata": {"annotations": {"version": "2"}}}}

@@ -62,7 +62,7 @@ def corpus(client: Client, other: Client, space: str):
         return whole(page)
 
     def second_page():
-        from sloth.kube.api import Select
+        from sloth.kube.selectors_patches_and_pages import Select
 
         return whole(client.page("configmaps", space, select=Select("mine=1"), limit=2, token=token[0]))
 

@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 
 from sloth.kube import Client
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from sloth.testing.kube import FakeKube
 from tests.kube.conftest import QUICK
 from tests.kube.official import ours
@@ -74,7 +74,7 @@ def prepared(server, client, folder):
             kubelet.runs(client.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web-0"}, "spec": spec}, space))
             for state in (kubelet.state, getattr(server, "state", None)):
                 if state:
-                    kube_logs.write_log_lines(state, "web-0", "one", "two", "drei ü", namespace=space)
+                    fake_kube_pod_logs.write_log_lines(state, "web-0", "one", "two", "drei ü", namespace=space)
         yield spaces
         client.delete("nodes", spaces[0])
         client.delete("crds", "widgets.sloth.test")

@@ -14,7 +14,7 @@ import pytest
 import yaml
 
 from sloth.kube import ApiError, Client
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from tests.kube.changes.pem import signing_request
 from tests.kube.command import command
 from tests.kube.parity.cases import CASES, FILES

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from sloth.kube import Client
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from sloth.testing.kube import FakeKube
 from tests.kube.command import command
 
@@ -29,9 +29,11 @@ def server():
     with FakeKube(execute=True) as fake, Client(fake.connection) as client:
         client.create(POD)
         for name in ("init", "app", "side"):
-            kube_logs.write_log_lines(fake.state, "web", f"old {name}", container=name, at=datetime.now(UTC) - timedelta(hours=2))
-            kube_logs.write_log_lines(fake.state, "web", f"new {name}", "", "last  line ", container=name)
-        kube_logs.write_log_lines(fake.state, "web", "crashed", previous=True)
+            fake_kube_pod_logs.write_log_lines(
+                fake.state, "web", f"old {name}", container=name, at=datetime.now(UTC) - timedelta(hours=2)
+            )
+            fake_kube_pod_logs.write_log_lines(fake.state, "web", f"new {name}", "", "last  line ", container=name)
+        fake_kube_pod_logs.write_log_lines(fake.state, "web", "crashed", previous=True)
         yield fake
 
 

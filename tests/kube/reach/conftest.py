@@ -5,7 +5,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from sloth.contracts.api import ApiEndpoint
+from sloth.contracts.kubernetes_api_protocol import ApiEndpoint
 from sloth.kube.retry import Policy
 from sloth.ssh.api_tunnel import SshRoute
 from sloth.ssh.connect import ConnectTimeouts

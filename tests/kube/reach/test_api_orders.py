@@ -5,21 +5,21 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.contracts import api
+from sloth.contracts import kubernetes_api_protocol
 from sloth.engine.adapters import Adapters
 from sloth.engine.dry_run import wrap_for_dry_run
 from sloth.engine.operation_log import Journal, read_operation_log
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import ConnectError, InternalError, KubernetesError, UsageError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import CORDONED_ANNOTATION, Lease, Machine, Node
-from sloth.model.phase import Api, UseLogins
+from sloth.model.phase_and_request_types import Api, UseLogins
 from sloth.model.plan import Plan
-from sloth.model.record import NodeRecord, Record
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.operations.nodes.phase_cordon import Cordon, Uncordon
-from sloth.runtime.api_transport import KubeTransport
+from sloth.runtime.kube_transport_for_phases import KubeTransport
 from sloth.testing import FakeMachines
 from tests.fakes.state import MemoryState
 from tests.fakes.transport import FakeTransport
@@ -84,7 +84,7 @@ class Stage:
 
 @pytest.fixture
 def stage(tmp_path, nodes, pods, monkeypatch):
-    monkeypatch.setattr(api, "API_PORT", int(pods.connection.server.rpartition(":")[2]))
+    monkeypatch.setattr(kubernetes_api_protocol, "API_PORT", int(pods.connection.server.rpartition(":")[2]))
     item = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "cp-1", "annotations": {CORDONED_ANNOTATION: "upgrade"}}}
     pods.state.create(pods.state.resource("", "v1", "nodes"), "", item, "test")
     return Stage(tmp_path, nodes()[0], pods)

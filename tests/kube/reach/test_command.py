@@ -9,17 +9,17 @@ import yaml
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.contracts import api
+from sloth.contracts import kubernetes_api_protocol
+from sloth.model.common_command_options import Options
 from sloth.model.node import Lease
-from sloth.model.options import Options
-from sloth.model.record import NodeRecord, Record
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.secret import Secret
-from sloth.runtime import api_access as reach
-from sloth.runtime.spec import state_of
+from sloth.runtime import connect_kubernetes_client as reach
+from sloth.runtime.load_spec_and_state import state_of
 from tests.ports import free_port
 from tests.unit.ssh.ssh_server import USER_KEY, line
 
-COVERS = ("sloth/runtime/network_policies.py",)
+COVERS = ("sloth/runtime/check_network_policy_enforced.py",)
 
 
 class Shop:
@@ -39,7 +39,7 @@ class Shop:
         (folder / "sloth.yaml").write_text(yaml.safe_dump(self.document))
         self.token = kube.connection.token.reveal()
         self.closed_port = free_port()
-        monkeypatch.setattr(api, "API_PORT", int(kube.connection.server.rpartition(":")[2]))
+        monkeypatch.setattr(kubernetes_api_protocol, "API_PORT", int(kube.connection.server.rpartition(":")[2]))
         for name in ("http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY", "KUBECONFIG"):
             monkeypatch.delenv(name, raising=False)
         monkeypatch.setenv("SLOTH_DATA_DIR", str(folder / "data"))

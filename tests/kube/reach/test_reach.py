@@ -14,7 +14,7 @@ import pytest
 from sloth.errors import ConnectError
 from sloth.kube import AsyncClient, Client, Informer
 from sloth.kube.pool import Clients
-from sloth.runtime.direct_route import DirectFirstRoute
+from sloth.runtime.api_route_with_fallback import DirectFirstRoute
 from sloth.ssh import api_tunnel as ssh_route
 from tests.kube.reach.conftest import QUICK
 from tests.kube.test_contract import config

@@ -19,7 +19,7 @@ from sloth.cli.kube.verbs.cp import format_byte_size
 from sloth.cli.kube.verbs.exec import Attaching
 from sloth.cli.main import app
 from sloth.kube import Client
-from sloth.testing.kube_logs import write_log_lines
+from sloth.testing.fake_kube_pod_logs import write_log_lines
 from tests.kube.streams.cases import grown, tree
 
 SLOTH = str(Path(sys.executable).parent / "sloth")

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.streams.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V4, V5, ExecProtocol
-from sloth.kube.streams.port_protocol import Port
+from sloth.kube.streams.port_forward_protocol import Port
 from sloth.kube.streams.websocket_channels import FRAME_SIZE, Channels, Piece
 
 OK = json.dumps({"status": "Success"}).encode()

@@ -1,1 +1,1 @@
-COVERS = ("sloth/operations/tenants", "sloth/model/tenant.py", "templates/tenants")
+COVERS = ("sloth/operations/tenants", "sloth/model/tenant_labels.py", "templates/tenants")

@@ -6,13 +6,13 @@ import pytest
 import yaml
 
 from sloth.addon_manager.apply_set import SET_NAMESPACE, get_apply_set_name
-from sloth.addon_manager.render import with_addon_labels
+from sloth.addon_manager.render_manifest_templates import with_addon_labels
 from sloth.applications.application import Application
-from sloth.applications.domain_ownership import apply_ownership_policy
+from sloth.applications.deployed_revision_configmap import render_marker
+from sloth.applications.enforce_domain_ownership import apply_ownership_policy
 from sloth.applications.render import render_entry
-from sloth.applications.revision_marker import render_marker
 from sloth.kube import ApiError, Client, Impersonation
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.spec import AddonSpec
 from sloth.operations.tenants.actions import create_tenant
 from tests import release_files
@@ -181,7 +181,7 @@ def publish(admin, name, namespace, **values):
 def create(admin, name, **flags):
     """Create a tenant whose developer and operator are named `NAME` and `NAME-operator`."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("sloth.runtime.api_access.connection", lambda *_, **__: admin.connection)
+        patch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda *_, **__: admin.connection)
         return create_tenant(Options(), name, None, {"developers": [name], "operators": [f"{name}-operator"], **flags}, yes=True)
 
 

@@ -5,18 +5,22 @@ from dataclasses import replace
 import pytest
 
 from sloth.applications.application import Application
-from sloth.applications.credentials import ACCOUNTS, issue_token
-from sloth.applications.domain_ownership import POLICY, apply_ownership_policy
+from sloth.applications.enforce_domain_ownership import POLICY, apply_ownership_policy
+from sloth.applications.issue_and_revoke_access_tokens import ACCOUNTS, issue_token
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, Client, Impersonation
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.tenants.actions import show_tenant
 from tests.kube.real import RealKube
 from tests.kube.tenants import routes
 from tests.kube.tenants.routes import FIRST, FREE, SITE, bind, build, create, expect, find_refusal, ingress, publish, service
 
 pytestmark = pytest.mark.kube
-COVERS = ("sloth/applications/domain_ownership.py", "sloth/applications/credentials.py", "templates/tenants")
+COVERS = (
+    "sloth/applications/enforce_domain_ownership.py",
+    "sloth/applications/issue_and_revoke_access_tokens.py",
+    "templates/tenants",
+)
 OWNED, UNLISTED = "another namespace owns", "is not among the domains"
 CERT_MANAGER = "system:serviceaccount:cert-manager:cert-manager"
 EDIT = "system:aggregate-to-edit"  # no controller copies these rules to the role `edit`
@@ -51,7 +55,7 @@ def test_limited_tenant_routes_only_its_list(admin, monkeypatch):
         assert find_refusal(admin, "limited", ingress(host), "limited") == ""
     for host in (FREE, "a.b.limited.example.org", "unlimited.example.org"):
         assert UNLISTED in find_refusal(admin, "limited", ingress(host), "limited")
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda *_, **__: admin.connection)
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda *_, **__: admin.connection)
     assert show_tenant(Options(), "limited").data["domains"] == ["*.limited.example.org", "limited.example.org"]
     create(admin, "none", domains=[])
     expect(admin, "none", ingress(FREE), "none", UNLISTED)

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.kube import ApiError, Client
 from sloth.kube.connection import Impersonation
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.tenants.actions import create_tenant
 
 pytestmark = pytest.mark.kube
@@ -32,7 +32,7 @@ def shop(real_server):
     """A tenant with one member in each role."""
     name = f"shop-{secrets.token_hex(3)}"
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("sloth.runtime.api_access.connection", lambda options: real_server.connection)
+        patch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda options: real_server.connection)
         members = {f"{role}s": [f"{role}@example.com"] for role in ROLES}
         create_tenant(Options(), name, None, members, yes=True)
     return name

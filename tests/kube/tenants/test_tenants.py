@@ -5,21 +5,21 @@ import secrets
 import pytest
 
 from sloth.errors import ConfigError, KubernetesError, UsageError
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube import ApiError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.addons.actions import show_addon
-from sloth.operations.tenants import cluster_tenants, storage_templates
+from sloth.operations.tenants import read_compare_and_delete, storage_class_templates
 from sloth.operations.tenants.actions import create_tenant, delete_tenant, list_tenants, show_storage_templates, show_tenant
-from sloth.security.rbac import check_rbac
+from sloth.security.find_excessive_rbac import check_rbac
 
-COVERS = ("sloth/security/rbac.py",)
+COVERS = ("sloth/security/find_excessive_rbac.py",)
 
 
 @pytest.fixture
 def shop(server, monkeypatch):
     """A name of the test's own; the commands use either server."""
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda options: server.connection)
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda options: server.connection)
     return f"shop-{secrets.token_hex(3)}"
 
 
@@ -99,11 +99,11 @@ def test_a_namespace_of_others_is_not_taken_over_unless_it_is_labelled(shop, cli
 
 def test_what_a_deletion_loses_is_counted(shop, client):
     create(shop)
-    assert cluster_tenants.count_objects_to_delete(client, shop) == []
+    assert read_compare_and_delete.count_objects_to_delete(client, shop) == []
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     client.create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": claim}, shop)
     client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}, shop)
-    assert {row["kind"]: row["names"] for row in cluster_tenants.count_objects_to_delete(client, shop)} == {
+    assert {row["kind"]: row["names"] for row in read_compare_and_delete.count_objects_to_delete(client, shop)} == {
         "PersistentVolumeClaim": ["data"], "ConfigMap": ["settings"],
     }  # fmt: skip
 
@@ -129,7 +129,7 @@ def test_a_scan_reports_only_wildcards_that_somebody_added(shop, client):
 
 
 def test_a_tenant_is_deleted_with_its_set(fake, fake_client, monkeypatch):
-    monkeypatch.setattr("sloth.runtime.api_access.connection", lambda options: fake.connection)
+    monkeypatch.setattr("sloth.runtime.connect_kubernetes_client.connection", lambda options: fake.connection)
     create("shop")
     with pytest.raises(UsageError) as caught:
         delete_tenant(Options(), "shop", yes=False)
@@ -149,7 +149,7 @@ def test_a_change_is_confirmed(shop):
 
 
 def test_storage_class_templates_are_accepted(client):
-    for each in storage_templates.list_templates():
+    for each in storage_class_templates.list_templates():
         text = show_storage_templates(Options(), each["name"]).text
         assert [change.action for change in client.manifests.plan(text).changes] == ["create"]
         assert each["summary"]

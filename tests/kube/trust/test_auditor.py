@@ -13,7 +13,7 @@ import pytest
 from sloth.errors import ConnectError, StateError
 from sloth.kube import ApiError, AsyncClient, Client
 from sloth.kube.audit.auditor import Auditor, person
-from sloth.kube.audit.identity import identity
+from sloth.kube.audit.identity_from_credentials import identity
 from sloth.kube.audit.journal import Journal
 from sloth.kube.audit.reading import entries, verify
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation

@@ -18,7 +18,7 @@ from sloth.kube.connection import Connection, Oidc
 from sloth.kube.credentials import Credentials
 from sloth.kube.kubeconfig import load
 from sloth.kube.kubeconfig_write import lock_kubeconfig, update_provider_config
-from sloth.kube.oidc import read_token_expiry
+from sloth.kube.request_oidc_tokens import read_token_expiry
 from sloth.model.secret import Secret
 from tests.kube.conftest import QUICK
 from tests.kube.trust.loopback import Provider, authority, server_context, serving, token

@@ -7,14 +7,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import ConnectError, Interrupted
 from sloth.kube import Client, Connection, retry
 from sloth.kube._sync import transport
 from sloth.kube.retry import count_outage_seconds, retry_reads_briefly, retry_through_outages, suspend_outage_retries
 from sloth.kube.wire import Answer, Broken, Request
 from sloth.model.write_after_interrupt import allow_after_interrupt
-from sloth.runtime.api_transport import CheckBeforeRequest
+from sloth.runtime.kube_transport_for_phases import CheckBeforeRequest
 
 JOBS = Request("POST", "/apis/batch/v1/namespaces/shop/jobs")
 REFUSED = Broken("connection refused", sent=False)

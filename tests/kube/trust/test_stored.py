@@ -66,13 +66,13 @@ def test_forgotten(run):
 
 
 def test_names_are_taken_once(run, monkeypatch):
-    from sloth.runtime import spec
+    from sloth.runtime import load_spec_and_state
 
     run("clusters", "add", "shop")
     code, _, err = run("clusters", "add", "shop")
     assert (code, "kube/cluster-taken" in err) == (2, True)
     assert run("clusters", "add", "shop", "--replace")[0] == 0
-    monkeypatch.setattr(spec, "list_cluster_names", lambda options: ["mine"])
+    monkeypatch.setattr(load_spec_and_state, "list_cluster_names", lambda options: ["mine"])
     assert run("clusters", "add", "mine")[0] == 2
     assert [line.split()[:2] for line in run("clusters", "list")[1].splitlines()[1:]] == [["mine", "sloth"], ["shop", "kept"]]
     assert run("clusters", "add", "../x")[0] == 2

@@ -9,7 +9,7 @@ from sloth.errors import StateError, UsageError
 from sloth.files.atomic_write import replace_file
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation, Oidc
 from sloth.model.secret import Secret
-from sloth.state import crypt
+from sloth.state import aes_gcm_file_format
 from sloth.state.vault import Vault
 
 COVERS = ("sloth/state/vault.py", "sloth/files/atomic_write.py")
@@ -38,10 +38,10 @@ def vault(folder, passphrase="a passphrase for tests"):
     key = Secret(passphrase)
 
     def unseal(blob):
-        sealed = crypt.parse_sealed(blob)
-        return sealed.header, crypt.unseal(sealed, key)
+        sealed = aes_gcm_file_format.parse_sealed(blob)
+        return sealed.header, aes_gcm_file_format.unseal(sealed, key)
 
-    return Vault(folder, lambda plain, about: crypt.seal(plain, key, about), unseal, replace_file)
+    return Vault(folder, lambda plain, about: aes_gcm_file_format.seal(plain, key, about), unseal, replace_file)
 
 
 def test_what_was_kept_comes_back_with_all_of_it(tmp_path):

@@ -7,9 +7,9 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
-from sloth.testing import kube_logs
-from sloth.testing.kube_patch import Refused
-from sloth.testing.kube_state import State
+from sloth.testing import fake_kube_pod_logs
+from sloth.testing.fake_kube_object_store import State
+from sloth.testing.fake_kube_patch import Refused
 from tests.kube.real import client_pair
 
 
@@ -72,7 +72,9 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             with state.lock:
                 pod = state.get(state.resource("", "v1", "pods"), space, name)
-                body = kube_logs.read_log(state, pod, {**dict(parse_qsl(parts.query)), "container": container}, self.of.stopping)
+                body = fake_kube_pod_logs.read_log(
+                    state, pod, {**dict(parse_qsl(parts.query)), "container": container}, self.of.stopping
+                )
         except Refused as refused:
             self._start(refused.status)
             self._chunk(refused.message.encode())

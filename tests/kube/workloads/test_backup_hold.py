@@ -8,13 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.backup.remove_systemd_timer import OWN, UNITS
 from sloth.backup.scripts import RUN, render_template
-from sloth.backup.timer import OWN, UNITS
 from sloth.health.backup_holds import build_holds_query, check_stopped_workloads
 from sloth.health.unfinished_operations import build_restores_query, check_restores
 from sloth.kube.losses import find_losses
 from sloth.kube.merge_patch import apply_merge_patch
-from sloth.operations.backup.namespace.manifests import UNFINISHED
+from sloth.operations.backup.namespace.build_restore_manifests import UNFINISHED
 from tests.kube.workloads.cluster import NODE
 from tests.kube.workloads.conftest import eventually
 

@@ -4,7 +4,7 @@ import pytest
 
 from sloth.kube._sync.access import rights
 from sloth.kube.wire import Answer
-from sloth.kube.workloads.permissions import Permission, build_permission_rows
+from sloth.kube.workloads.parse_user_permissions import Permission, build_permission_rows
 from tests.kube.played import Played
 from tests.kube.workloads.conftest import eventually
 

@@ -7,11 +7,11 @@ import pytest
 
 from sloth.backup import pvc_coverage
 from sloth.cluster.volume_restore.backup_choice import read_volume_backups
-from sloth.cluster.volume_restore.request import RestoreRequest
+from sloth.cluster.volume_restore.request_and_result_types import RestoreRequest
 from sloth.cluster.volume_restore.restore import restore_claims
 from sloth.errors import Interrupted
 from sloth.kube import Client
-from sloth.model.volume import parse_persistent_volume
+from sloth.model.local_volume_types import parse_persistent_volume
 from sloth.operations.volumes import restore as command
 from tests.cli.volumes.conftest import HOSTNAME, Storage, affinity
 from tests.kube.real import binary

@@ -79,7 +79,7 @@ def test_whole_objects_say_where_they_are_from(ask):
 
 
 def test_the_clusters_of_sloth_come_before_contexts(ask, monkeypatch):
-    from sloth.runtime import spec as root
+    from sloth.runtime import load_spec_and_state as root
 
     seen = []
     monkeypatch.setattr(root, "list_cluster_names", lambda options: ["b"])
@@ -88,7 +88,7 @@ def test_the_clusters_of_sloth_come_before_contexts(ask, monkeypatch):
     )
 
     def one(name):
-        from sloth.cli.kube.get_query import Answer
+        from sloth.cli.kube.get_in_one_cluster import Answer
 
         return get.Result(name, Answer([], "default"))
 

@@ -10,13 +10,13 @@ import time
 
 import pytest
 
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
 from sloth.cli.kube.formats.table_watch import TableWatch
-from sloth.cli.kube.get_query import Question
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.get_in_one_cluster import Question
 from sloth.cli.kube.watch import watch_objects
-from sloth.kube.api import Select
+from sloth.kube.selectors_patches_and_pages import Select
 from sloth.kube.watch import Watch
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from tests.kube.test_contract import config
 
 COVERS = ("sloth/kube/watch.py",)

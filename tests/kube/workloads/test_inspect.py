@@ -11,7 +11,7 @@ from sloth.cli.kube.resource_usage import read_node_usage
 from sloth.errors import CredentialsError, KubernetesError
 from sloth.kube._sync.events import events
 from sloth.kube.describing.describe_object import describe
-from sloth.kube.workloads.events import EventSubject, format_event_row, sort_by_last_seen
+from sloth.kube.workloads.filter_and_format_events import EventSubject, format_event_row, sort_by_last_seen
 from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, parse_quantity
 from sloth.kube.workloads.times import format_age, format_duration, when
 from sloth.model.secret import Secret
@@ -62,9 +62,9 @@ def test_events_on_the_command_line(run, client, space):
 
 
 def test_events_as_they_come(run, client, space, monkeypatch):
-    from sloth.cli.kube.target import KubeTarget
+    from sloth.cli.kube.cluster_and_user_options import KubeTarget
     from sloth.cli.kube.verbs import events
-    from sloth.model.options import Options
+    from sloth.model.common_command_options import Options
 
     put(client, space, event("a", 10))
     lines = []

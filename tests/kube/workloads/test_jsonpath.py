@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from sloth.cli.kube.formats.custom_columns import format_columns_table, parse_columns, parse_columns_file
 from sloth.errors import UsageError
-from sloth.kube.workloads.jsonpath import format_value, parse, render
+from sloth.kube.workloads.jsonpath_template_renderer import format_value, parse, render
 from tests.tools import missing
 
 # The object and most of the cases: kubernetes.io/docs/reference/kubectl/jsonpath.

@@ -11,7 +11,7 @@ from sloth.errors import ConnectError, KubernetesError, UsageError
 from sloth.kube import ApiError, logs_sync
 from sloth.kube.wire import Request
 from sloth.kube.workloads.log_lines import MAX_LINE_BYTES, LineSplitter, LogLine, LogOptions, Source, select_pods_with_logs
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from sloth.testing.kube import Fault
 from tests.kube.blocking import Fronts, Loop
 from tests.kube.conftest import QUICK
@@ -38,7 +38,7 @@ class Pods:
                 self._kubelet.runs(made)
 
     def write(self, name, *texts, **settings):
-        kube_logs.write_log_lines(self._state, name, *texts, namespace=self.space, **settings)
+        fake_kube_pod_logs.write_log_lines(self._state, name, *texts, namespace=self.space, **settings)
 
     def end(self, name):
         """Its containers end, and with them what is followed."""
@@ -178,7 +178,7 @@ def test_a_log_that_breaks_off_is_told(front, fake):
         fake.state.create(
             kind, "default", {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": {"containers": CONTAINERS}}, "t"
         )
-        kube_logs.write_log_lines(fake.state, name, "text")
+        fake_kube_pod_logs.write_log_lines(fake.state, name, "text")
     with Loop() as loop, Fronts(front, loop).client(fake.connection, policy=QUICK) as client:
         fake.faults.append(Fault(when=lambda method, target: "/pods/b/log" in target, cut=2))
         with pytest.raises(ConnectError):

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sloth.kube import Client
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from tests.kube.command import command
 from tests.kube.workloads.things import CONTAINER, deployment, pod
 
@@ -24,8 +24,8 @@ def logs(fake, tmp_path, monkeypatch):
             client.create(item)
             for box in boxes:
                 old = datetime.now(UTC) - timedelta(hours=2)
-                kube_logs.write_log_lines(fake.state, name, f"old {name} {box}", container=box, at=old)
-                kube_logs.write_log_lines(fake.state, name, f"new {name} {box}", container=box)
+                fake_kube_pod_logs.write_log_lines(fake.state, name, f"old {name} {box}", container=box, at=old)
+                fake_kube_pod_logs.write_log_lines(fake.state, name, f"new {name} {box}", container=box)
     run = command(fake.connection, "default", tmp_path, monkeypatch)
     return lambda *words: run("logs", *words)
 
@@ -51,7 +51,7 @@ def test_of_many(logs):
 
 
 def test_bytes_that_are_no_text(logs, fake):
-    kube_logs.write_log_lines(fake.state, "web-1", b"\xff\x00caf\xc3\xa9")
+    fake_kube_pod_logs.write_log_lines(fake.state, "web-1", b"\xff\x00caf\xc3\xa9")
     assert "caf" in logs("web-1", "--tail", "1")[1]
     assert "caf" in logs("deploy/web", "--since", "5m")[1]
 
@@ -76,7 +76,7 @@ def test_nothing_there(logs):
 
 @pytest.mark.parametrize("words", [("web-1",), ("web-1", "--prefix")])
 def test_a_reader_that_had_enough_is_no_defect(logs, fake, words):
-    kube_logs.write_log_lines(fake.state, "web-1", *["x" * 200] * 5000)
+    fake_kube_pod_logs.write_log_lines(fake.state, "web-1", *["x" * 200] * 5000)
     program = [sys.executable, "-c", "from sloth.cli.main import app; app()", "kube", "logs", *words]
     with subprocess.Popen(program, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=os.environ) as process:
         assert process.stdout.readline()

@@ -8,12 +8,12 @@ import pytest
 import yaml
 
 from sloth.cli.kube import multi_cluster
+from sloth.cli.kube.cluster_and_user_options import Clusters, KubeTarget
 from sloth.cli.kube.multi_cluster import build_table_outcome, run_in_clusters
-from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import KubernetesError
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube import Client
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.testing.kube import FakeKube
 from tests.kube.test_contract import config
 from tests.kube.workloads.test_clusters import ask  # noqa: F401  the fixture: clusters a and b, and c that does not answer
@@ -102,7 +102,7 @@ def test_questions_say_which_cluster(two, monkeypatch):
         asked.append(question)
         lock.release()
 
-    monkeypatch.setattr("sloth.cli.kube.target.confirm", confirm)
+    monkeypatch.setattr("sloth.cli.kube.cluster_and_user_options.confirm", confirm)
     code, _, err = run("delete", "cm", "--all", *BOTH)
     assert (code, sorted(asked)) == (0, ["a: delete these 2 objects?", "b: delete these 1 objects?"])
     assert {"a: configmap default/x", "b: configmap default/z"} <= set(err.splitlines())
@@ -153,7 +153,7 @@ def test_logs_say_where_they_are_from(tmp_path, monkeypatch):
     from typer.testing import CliRunner
 
     from sloth.cli.main import app
-    from sloth.testing import kube_logs
+    from sloth.testing import fake_kube_pod_logs
 
     with FakeKube() as one, FakeKube() as other:
         servers = {"a": one, "b": other}
@@ -170,7 +170,7 @@ def test_logs_say_where_they_are_from(tmp_path, monkeypatch):
         for name, server in servers.items():
             with Client(server.connection) as client:
                 client.create(pod("web"))
-            kube_logs.write_log_lines(server.state, "web", f"from {name}")
+            fake_kube_pod_logs.write_log_lines(server.state, "web", f"from {name}")
         done = CliRunner().invoke(app, ["kube", "logs", "web", *BOTH])
         assert (done.exit_code, sorted(done.stdout.splitlines())) == (
             0, ["[a/pod/web/app] from a", "[b/pod/web/app] from b"],
@@ -250,7 +250,7 @@ def test_changes_of_several_clusters(two, monkeypatch):
     """Rows of both as they come, under one first line; the one that cannot is said at once."""
     import time
 
-    from sloth.cli.kube.get_query import Question
+    from sloth.cli.kube.get_in_one_cluster import Question
     from sloth.cli.kube.watch import watch_objects
     from tests.kube.workloads.test_get_watch import Screen
 

@@ -9,20 +9,20 @@ import pytest
 
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import CORDONED_ANNOTATION
-from sloth.model.outage import list_drain_steps
-from sloth.model.phase import Api
+from sloth.model.phase_and_request_types import Api
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.predicted_outage_types import list_drain_steps
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.operations.upgrade.inspect_api import inspect_through_api
 from sloth.phases.drain import build_drain_rules, drain_nodes
-from sloth.phases.nodes.outages import FindPendingPods, PredictOutages
-from sloth.phases.nodes.rolling.checks import check_budgets
-from sloth.phases.nodes.rolling.finding import get_severity_label
-from sloth.phases.nodes.rolling.overview import build_overview_script, parse_overview, split_sections
+from sloth.phases.nodes.predict_workload_outages import FindPendingPods, PredictOutages
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
+from sloth.phases.nodes.rolling.preflight_checks import check_budgets
+from sloth.phases.nodes.rolling.read_cluster_status import build_overview_script, parse_overview, split_sections
 from tests.kube.real import binary
 from tests.kube.workloads.cluster import ControlledKube, Hand
 from tests.kube.workloads.conftest import eventually, make_node
@@ -31,12 +31,12 @@ from tests.mirrored import find_newest
 from tests.tools import missing
 
 COVERS = (
-    "sloth/phases/nodes/rolling/checks.py",
-    "sloth/model/outage.py",
+    "sloth/phases/nodes/rolling/preflight_checks.py",
+    "sloth/model/predicted_outage_types.py",
     "sloth/phases/drain.py",
-    "sloth/phases/nodes/rolling/overview.py",
+    "sloth/phases/nodes/rolling/read_cluster_status.py",
     "sloth/operations/upgrade/inspect_api.py",
-    "sloth/phases/nodes/outages.py",
+    "sloth/phases/nodes/predict_workload_outages.py",
 )
 
 HOST = "kubernetes.io/hostname"

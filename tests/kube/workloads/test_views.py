@@ -8,7 +8,7 @@ import pytest
 
 from sloth.errors import UsageError
 from sloth.kube.workloads import views
-from sloth.kube.workloads.view import View
+from sloth.kube.workloads.typed_view_base import View
 from sloth.kube.workloads.views import VIEWS, view
 from tests.kube.workloads.conftest import eventually, node
 from tests.kube.workloads.things import daemon_set, deployment, pod, stateful_set, template

@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 import yaml
 
-from sloth.cli.kube.selection import parse_seconds
+from sloth.cli.kube.select_objects import parse_seconds
 from sloth.errors import UsageError
 from sloth.kube.workloads.wait_conditions import parse_wait_condition
 from tests.kube.test_contract import config

@@ -11,11 +11,11 @@ import yaml
 
 from sloth import registry
 from sloth.errors import SlothError
-from sloth.managed.layout import build_initial_layout
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.managed.saved_pool_layout import build_initial_layout
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.export.crossplane import export_to_crossplane
-from sloth.runtime.spec import load, state_of
+from sloth.runtime.load_spec_and_state import load, state_of
 from tests.managed.services.samples import HERE, SERVICES, ZONES, document
 
 EXAMPLE = Path(__file__).parents[3] / "templates/crossplane/gke-with-route53.yaml"

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.render_manifest_templates import LABEL
 from sloth.kube import ApiError, Client
-from sloth.phases.addons.crossplane_guard import list_managed_resources
+from sloth.phases.addons.crossplane_removal_guard import list_managed_resources
 from tests.kube.addons.test_bundled import definition
 
 GROUP = {"apiVersion": "azure.m.upbound.io/v1beta1", "kind": "ResourceGroup"}

@@ -13,8 +13,8 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import Client
-from sloth.managed import api_connection, images
-from sloth.runtime import managed
+from sloth.managed import api_connection, pin_addon_images
+from sloth.runtime import set_up_managed_cluster_access
 from tests.kube.real import OFFLINE_FLAGS, RealKube
 from tests.managed.flows.service import Cloud, Rented
 
@@ -58,7 +58,7 @@ def project(tmp_path, monkeypatch):
     service, names, load = Rented(), registry.names, registry._load
     monkeypatch.setattr(registry, "names", lambda kind: (*names(kind), *(["rented"] if kind == "distributions" else [])))
     monkeypatch.setattr(registry, "_load", lambda kind, name: service if name == "rented" else load(kind, name))
-    monkeypatch.setattr(images, "find_digest", lambda ref, spec: DIGEST)
+    monkeypatch.setattr(pin_addon_images, "find_digest", lambda ref, spec: DIGEST)
     monkeypatch.setattr(api_connection, "_TRIES", 1)
     for name, value in {"SLOTH_DATA_DIR": tmp_path / "data", "KUBECONFIG": tmp_path / "config"}.items():
         monkeypatch.setenv(name, str(value))
@@ -96,7 +96,7 @@ def shop(project, server, client, monkeypatch):
         cloud.spec = loaded.spec
         return cloud
 
-    monkeypatch.setattr(managed, "build_managed_service", service)
-    monkeypatch.setattr("sloth.runtime.missing_requirements._list_clouds", lambda _: [])
+    monkeypatch.setattr(set_up_managed_cluster_access, "build_managed_service", service)
+    monkeypatch.setattr("sloth.runtime.report_missing_requirements._list_clouds", lambda _: [])
     yield project
     cloud.destroy(())

@@ -12,8 +12,8 @@ from dataclasses import replace
 from sloth.api import Catalogue, Fee, MachineChange, Managed, Secret, Seen, SeenCluster, SeenPool, Size, Token
 from sloth.errors import MachinesError
 from sloth.kube import ApiError
-from sloth.model.cloud import PriceList
-from sloth.model.managed import GROUP_LABEL, POOL
+from sloth.model.cloud_plugin_types import PriceList
+from sloth.model.managed_cluster_types import GROUP_LABEL, POOL
 from tests.web.overview import put
 from tests.web.states import build_dns
 
@@ -44,7 +44,7 @@ class Rented(Managed):
 
 
 class Cloud:
-    """`sloth.contracts.managed.Service` in memory. `plans` are those that changed something."""
+    """`sloth.contracts.managed_service_plugin_base.Service` in memory. `plans` are those that changed something."""
 
     def __init__(self, client, connection) -> None:
         self.client, self.server, self.authority = client, connection.server, connection.ca.decode()

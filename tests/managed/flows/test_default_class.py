@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.contracts.managed import Managed
-from sloth.managed.default_storage_class import ENCRYPTED
+from sloth.contracts.managed_service_plugin_base import Managed
+from sloth.managed.encrypt_default_storage_class import ENCRYPTED
 
 DEFAULT = "storageclass.kubernetes.io/is-default-class"
 

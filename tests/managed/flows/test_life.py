@@ -10,11 +10,11 @@ from dataclasses import asdict
 import pytest
 import yaml
 
-from sloth.clouds import public_address
+from sloth.clouds import detect_own_public_ip
 from sloth.kube import ApiError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.spec import AddonSpec
-from sloth.operations.health.probe import probe_cluster
+from sloth.operations.health.probe_for_polling_servers import probe_cluster
 from tests.managed.flows.conftest import DIGEST, WORK
 from tests.ports import free_port
 
@@ -119,7 +119,7 @@ def test_a_second_operator_is_told_what_to_add_and_the_creator_stays(shop, serve
 
 def test_a_moved_address_is_named_and_down_waits_for_force(shop, monkeypatch):
     monkeypatch.setattr(shop.cloud, "access", lambda: ("198.51.100.7/32",))
-    monkeypatch.setattr(public_address, "public_address", lambda: "203.0.113.9/32")
+    monkeypatch.setattr(detect_own_public_ip, "public_address", lambda: "203.0.113.9/32")
     shop.write(access={"api": ["auto"]})
     shop.text("up")
     shop.cloud.server = f"https://127.0.0.1:{free_port()}"
@@ -261,7 +261,7 @@ def test_all_callers_notice_that_the_dns_is_gone(shop, client):
 def test_every_up_fails_while_the_cloud_refuses_the_load_balancer(shop, client, monkeypatch):
     for module in ("up_action", "ingress_balancer"):  # the addon itself would download its definitions
         monkeypatch.setattr(f"sloth.cluster.{module}.list_ingress_with_balancer", lambda _: [AddonSpec(name="traefik")])
-    monkeypatch.setattr("sloth.cluster.ingress_balancer._TIMEOUT_AT_CLOUD", 0)
+    monkeypatch.setattr("sloth.cluster.await_ingress_balancer._TIMEOUT_AT_CLOUD", 0)
     meta = {"name": "traefik", "namespace": "kube-system"}
     spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}
     uid = client.create({"apiVersion": "v1", "kind": "Service", "metadata": meta, "spec": spec})["metadata"]["uid"]

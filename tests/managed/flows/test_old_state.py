@@ -4,12 +4,12 @@ import shutil
 
 import pytest
 
-from sloth.cluster.command_requirements import UP
+from sloth.cluster.up_and_plan_requirements import UP
 from sloth.errors import ConnectError, Interrupted, StateError
-from sloth.model.options import Options
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load
-from sloth.runtime.state_sync.managed_guard import NAME, NAMESPACE, ManagedGuard
+from sloth.model.common_command_options import Options
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import run_context
+from sloth.runtime.state_sync.managed_cluster_guard import NAME, NAMESPACE, ManagedGuard
 from sloth.state.lock_owner import whoami
 from tests.managed.flows.conftest import WORK
 

@@ -6,9 +6,9 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.kube.pod_security import ENFORCE
-from sloth.managed import pools as phases
-from sloth.model.managed import GROUP_LABEL
+from sloth.kube.pod_security_violations import ENFORCE
+from sloth.managed import reconcile_pools as phases
+from sloth.model.managed_cluster_types import GROUP_LABEL
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL
 from tests.managed.flows.conftest import WORK
 

@@ -10,16 +10,16 @@ import pytest
 import yaml
 
 from sloth import phases
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.cli import init_questions
 from sloth.config.load import load
 from sloth.errors import ConfigError, UsageError
-from sloth.managed.layout import build_initial_layout, build_managed_plan
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.command_needs import Command
-from sloth.model.options import Options
+from sloth.managed.saved_pool_layout import build_initial_layout, build_managed_plan
+from sloth.model.command_preconditions import Command
+from sloth.model.common_command_options import Options
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
 from sloth.operations.outdated import actions as outdated
-from sloth.runtime.context import run_context
+from sloth.runtime.run_context import run_context
 from sloth.web.runs.new_cluster_form import ClusterForm, list_choices, render_spec
 from tests.managed.flows.conftest import WORK
 

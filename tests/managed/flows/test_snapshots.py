@@ -8,10 +8,10 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
-from sloth.cluster.snapshots import CONTENTS
+from sloth.cluster.delete_cloud_disk_snapshots import CONTENTS
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import JSON, Request
-from sloth.managed import claim_backups
+from sloth.managed import find_latest_pvc_backups
 from tests.kube.workloads.conftest import eventually
 from tests.managed.flows.service import Rented
 
@@ -124,8 +124,8 @@ def test_status_warns_after_two_missed_days(shop, client, run_job, monkeypatch):
     add_claim(client, "db")
     run_job(1)
     finish_snapshots(client)
-    parse_time = claim_backups._parse_time
-    monkeypatch.setattr(claim_backups, "_parse_time", lambda text: parse_time(text) - 3 * 86400)
+    parse_time = find_latest_pvc_backups._parse_time
+    monkeypatch.setattr(find_latest_pvc_backups, "_parse_time", lambda text: parse_time(text) - 3 * 86400)
     assert "the newest backup of this PVC is 3 d" in shop.text("status", exit=4)
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from sloth.fleet import ClusterManager
-from sloth.fleet.preview import build_plan_view
-from sloth.model.options import Options
+from sloth.fleet.unified_plan_view import build_plan_view
+from sloth.model.common_command_options import Options
 from tests.managed.flows.conftest import WORK
 from tests.web.site import code_of, serve
 

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from sloth.managed import images
+from sloth.managed import pin_addon_images
 from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds import fakes
 from tests.clouds.conftest import pytest_configure
@@ -25,7 +25,7 @@ __all__ = ["pytest_configure"]
 @pytest.fixture(autouse=True)
 def alone(monkeypatch, tmp_path):
     monkeypatch.setattr(socket, "getaddrinfo", fenced)
-    monkeypatch.setattr(images, "find_digest", lambda ref, spec: "sha256:" + "ab" * 32)
+    monkeypatch.setattr(pin_addon_images, "find_digest", lambda ref, spec: "sha256:" + "ab" * 32)
     monkeypatch.setenv("AWS_CONFIG_FILE", str(tmp_path / "aws-config"))
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(tmp_path / "aws-credentials"))
     for variable in [*os.environ]:

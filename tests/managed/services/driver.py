@@ -26,15 +26,15 @@ SDKS = {
 
 def main(name: str, words: list[str]) -> None:
     from sloth import registry
-    from sloth.clouds import public_address
-    from sloth.managed import api_connection, images
+    from sloth.clouds import detect_own_public_ip
+    from sloth.managed import api_connection, pin_addon_images
     from sloth.pulumi import retry
 
     socket.getaddrinfo = fenced
-    public_address.ask = lambda services: f"{os.environ['TEST_ADDRESS']}/32"
+    detect_own_public_ip.ask = lambda services: f"{os.environ['TEST_ADDRESS']}/32"
     retry.PAUSE = retry.BUSY_PAUSE = api_connection._PAUSE = 0.05
     api_connection._TRIES = 2
-    images.find_digest = lambda ref, spec: "sha256:" + "ab" * 32
+    pin_addon_images.find_digest = lambda ref, spec: "sha256:" + "ab" * 32
     if words:
         run(words)
     for module in (*(each for each in LOADED if not each.startswith("pulumi_")), *SDKS[name], "sloth.kube", "sloth.cli.main"):

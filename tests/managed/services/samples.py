@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from sloth import registry
-from sloth.model.managed import GROUP_LABEL, POOL_LABEL, ManagedPlan, NodePool
+from sloth.model.managed_cluster_types import GROUP_LABEL, POOL_LABEL, ManagedPlan, NodePool
 from sloth.model.spec import AccessSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from tests.clouds import strict
 

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from sloth.model.managed import SeenCluster
+from sloth.model.managed_cluster_types import SeenCluster
 from sloth.model.spec import AccessSpec, KubernetesSpec
 from tests.clouds.fakes import aws, eks
 from tests.managed.services.samples import HERE, declare, plan, plugins, pool, spec, survey

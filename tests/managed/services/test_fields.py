@@ -17,10 +17,10 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app
 from sloth.config.load import load, load_recorded_spec
-from sloth.managed.layout import build_node_pool
+from sloth.managed.saved_pool_layout import build_node_pool
 from sloth.pulumi import managed_cluster
-from sloth.pulumi.events import Report
 from sloth.pulumi.install import install_pulumi_cli
+from sloth.pulumi.translate_progress_events import Report
 from tests.clouds import strict
 from tests.contract.test_spec_schema import ELSEWHERE, LEAVES, plugin_fields, put
 from tests.managed.services.bed import ServiceBed

@@ -7,8 +7,8 @@ from playwright.sync_api import expect
 
 from sloth import registry
 from sloth.fleet import ClusterManager
-from sloth.fleet.plans import commands
-from sloth.model.options import Options
+from sloth.fleet.plans import run_sloth_subprocess
+from sloth.model.common_command_options import Options
 from tests.managed.services.samples import SIZES, ZONES
 from tests.runner.suites import ROOT
 from tests.web.chromium import check_screen, launch, open_page
@@ -24,8 +24,8 @@ def site(shop, name, monkeypatch):
         if variable != "TMPDIR":  # too long for Chromium's socket
             monkeypatch.setenv(variable, value)
     for function in ("price_list", "fetch_monthly_price"):  # they would ask the real cloud
-        monkeypatch.setattr(f"sloth.runtime.price_list.{function}", lambda *_: None)
-    monkeypatch.setattr(commands, "PROGRAM", (sys.executable, "-m", "tests.managed.services.driver", name))
+        monkeypatch.setattr(f"sloth.runtime.fetch_cloud_prices.{function}", lambda *_: None)
+    monkeypatch.setattr(run_sloth_subprocess, "PROGRAM", (sys.executable, "-m", "tests.managed.services.driver", name))
     monkeypatch.chdir(shop.folder / "tmp")
     with serve(ClusterManager(Options(state_dir=shop.folder / "data"))) as served:
         yield served

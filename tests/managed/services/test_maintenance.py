@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.clouds.property_ownership import collect_ownership_marks
-from sloth.model.maintenance import MaintenanceSpec
+from sloth.clouds.mark_owned_pulumi_properties import collect_ownership_marks
+from sloth.model.maintenance_settings import MaintenanceSpec
 from sloth.pulumi.property_ownership import examine_property
 from tests.clouds import strict
 from tests.managed.services.samples import declare, plan, plugins, pool, spec

@@ -9,7 +9,7 @@ import pytest
 
 from sloth.api import FOREIGN_ID
 from sloth.errors import ConfigError
-from sloth.managed.version_support import find_service_support
+from sloth.managed.support_period_and_fee import find_service_support
 from sloth.model.spec import AccessSpec, KubernetesSpec, NetworkSpec
 from tests.clouds import strict
 from tests.clouds.fakes import aws, eks, gcp, gke

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from sloth.artifacts.layered_image import write_layer
+from sloth.artifacts.build_container_image import write_layer
 from tests import tools
 from tests.kube.addons.helm import helm
 from tests.micro.real import test_deploy

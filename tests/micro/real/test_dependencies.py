@@ -16,13 +16,13 @@ from typer.testing import CliRunner
 from uv import find_uv_bin
 
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.layered_image import OWN_PYTHON
+from sloth.artifacts.build_container_image import OWN_PYTHON
 from sloth.cli.main import app
 from sloth.errors import SlothError
 from sloth.operations.micro.dependencies import install
 from sloth.operations.micro.dependencies.uv import configure_uv
 from sloth.operations.micro.images.library_layers import Platform, build_dependencies_layer
-from sloth.operations.micro.project import load_project
+from sloth.operations.micro.load_project import load_project
 from tests.micro.unit.test_project import TABLE, write
 
 HEAD = '[project]\nname = "shop"\nversion = "1"\n'

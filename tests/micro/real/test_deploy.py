@@ -11,18 +11,18 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.layered_image import OWN_PYTHON, Image
-from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.build_container_image import OWN_PYTHON, Image
+from sloth.artifacts.registry_mirrors_and_auth import Registries
 from sloth.artifacts.registry_pull import pull_image_archive
 from sloth.artifacts.registry_push import choose_http_settings
 from sloth.cli.main import app
 from sloth.errors import SlothError
 from sloth.kube import Client
 from sloth.micro.kept_events import Answer
-from sloth.operations.micro.deployment import subscriptions
-from sloth.operations.micro.images.delivery import RegistryDelivery
+from sloth.operations.micro.deployment import check_removed_event_handlers
+from sloth.operations.micro.images.deliver_to_nodes import RegistryDelivery
 from tests import tools
 from tests.kube.addons.helm import helm
 from tests.kube.real import RealKube
@@ -167,7 +167,7 @@ def test_a_deployment_from_its_plan_to_its_removal(shop, client, monkeypatch):
     assert (again["changes"], again["uploadedBytes"]) == ([], 0)
 
     shop.write('deploy.broker = "nats"', services=["Users"])
-    monkeypatch.setattr(subscriptions, "query_broker_via_pod", lambda *_: Answer())  # no pod runs here
+    monkeypatch.setattr(check_removed_event_handlers, "query_broker_via_pod", lambda *_: Answer())  # no pod runs here
     refusal = shop.deploy(code=2)
     assert refusal["code"] == "usage/no-terminal"
     assert "- Deployment orders" in refusal["detail"]
@@ -321,4 +321,4 @@ def test_a_registry_gets_the_login_of_docker(tmp_path, monkeypatch):
         (tmp_path / "config.json").write_text(json.dumps({"auths": {address: {"username": "ann", "password": "sesame"}}}))
         assert RegistryDelivery(address, Registries()).deliver([image]) > 0
         pull_image_archive(image.reference(address), tmp_path / "pulled", http=choose_http_settings(address), arch="amd64")
-    assert oci_archive.read_archive_digest(tmp_path / "pulled") == f"sha256:{image.manifest.sha256}"
+    assert write_oci_archive.read_archive_digest(tmp_path / "pulled") == f"sha256:{image.manifest.sha256}"

@@ -9,7 +9,7 @@ from nats import connect
 from prometheus_client import REGISTRY
 
 from sloth.micro import Service, current, on, publish
-from sloth.micro.brokers import Message, backlog, open_broker, streams
+from sloth.micro.brokers import Message, in_memory_message_queue, jetstream_stream_setup, open_broker
 from sloth.micro.events import subscribe_all
 from sloth.micro.kept_events import Request, answer_request
 from sloth.micro.testing import serving
@@ -79,7 +79,7 @@ async def test_an_event_goes_to_every_replica_that_runs():
 @brokers("memory", "nats")
 @in_loop
 async def test_the_last_replica_counts_what_it_drops(monkeypatch, caplog):
-    monkeypatch.setattr(backlog, "DRAIN_SECONDS", 0.1)
+    monkeypatch.setattr(in_memory_message_queue, "DRAIN_SECONDS", 0.1)
     async with serving(create_mail(is_stuck=True)):
         await publish_all(range(1200))
     assert "mail.thank: dropped 1200 events Paid" in caplog.text
@@ -88,7 +88,7 @@ async def test_the_last_replica_counts_what_it_drops(monkeypatch, caplog):
 @pytest.mark.parametrize(("server", "first"), [("nats", 1), ("jetstream", 0)], indirect=["server"])
 @in_loop
 async def test_another_replica_gets_the_backlog_of_one_that_stops(monkeypatch, caplog, first):
-    monkeypatch.setattr(backlog, "DRAIN_SECONDS", 0.1)
+    monkeypatch.setattr(in_memory_message_queue, "DRAIN_SECONDS", 0.1)
     leaving = subscribe_all(stuck := create_mail(is_stuck=True))
     await leaving.__aenter__()
     async with serving(books := Books()):
@@ -104,20 +104,20 @@ async def test_another_replica_gets_the_backlog_of_one_that_stops(monkeypatch, c
 @brokers("nats")
 @in_loop
 async def test_events_that_were_handed_over_count_as_in_memory(monkeypatch):
-    monkeypatch.setattr(backlog, "DRAIN_SECONDS", 0.1)
-    before = REGISTRY.get_sample_value(backlog.IN_MEMORY_METRIC)
+    monkeypatch.setattr(in_memory_message_queue, "DRAIN_SECONDS", 0.1)
+    before = REGISTRY.get_sample_value(in_memory_message_queue.IN_MEMORY_METRIC)
     leaving = subscribe_all(create_mail(is_stuck=True))
     await leaving.__aenter__()
     await publish_all(range(10))
     async with serving(create_mail(is_stuck=True)):
         await leaving.__aexit__(None, None, None)
-        assert REGISTRY.get_sample_value(backlog.IN_MEMORY_METRIC) == before + 9
+        assert REGISTRY.get_sample_value(in_memory_message_queue.IN_MEMORY_METRIC) == before + 9
 
 
 @brokers("jetstream")
 @in_loop
 async def test_a_slow_handler_keeps_its_event(monkeypatch):
-    monkeypatch.setattr(streams, "ACK_WAIT", 2)
+    monkeypatch.setattr(jetstream_stream_setup, "ACK_WAIT", 2)
     async with serving(mail := create_mail(concurrency=2, is_stuck=True)):
         await publish(Paid(1))
         await asyncio.sleep(5)
@@ -140,10 +140,10 @@ async def test_events_wait_for_the_first_start_of_each_handler():
 @brokers("jetstream")
 @in_loop
 async def test_the_wait_for_late_handlers_ends_and_frees_only_handled_events(monkeypatch):
-    monkeypatch.setattr(streams, "_LATE_SECONDS", 3)
+    monkeypatch.setattr(jetstream_stream_setup, "_LATE_SECONDS", 3)
 
     async def is_freed():
-        state = (await manager.stream_info(streams.STREAM)).state
+        state = (await manager.stream_info(jetstream_stream_setup.STREAM)).state
         return (state.messages, state.consumer_count) == (1, 1)
 
     async with serving(mail := Mail()):
@@ -209,7 +209,7 @@ async def test_an_unreadable_event_is_kept_at_once():
 @in_loop
 async def test_an_event_that_cannot_be_set_aside_stays(caplog):
     async with managing() as manager:
-        await manager.add_stream(name=streams.FAILED_STREAM, subjects=["sloth.failed.>"], max_msg_size=1)
+        await manager.add_stream(name=jetstream_stream_setup.FAILED_STREAM, subjects=["sloth.failed.>"], max_msg_size=1)
     async with serving(mail := create_mail(failures=6, attempts=1)):
         await publish(Paid(1))
         await until(lambda: mail.orders)

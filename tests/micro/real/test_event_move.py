@@ -13,8 +13,8 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from sloth.micro.brokers import streams
-from sloth.micro.brokers.base import Message
+from sloth.micro.brokers import jetstream_stream_setup
+from sloth.micro.brokers.broker_protocol import Message
 from sloth.micro.brokers.nats import NatsBroker
 from sloth.micro.events import list_handlers
 from sloth.operations.micro.deployment.broker_objects import render_jetstream_config
@@ -136,7 +136,9 @@ async def test_a_full_store_refuses_events_and_delivers_all_others_after_a_kill(
     with server:
         broker = NatsBroker(url)
         async with broker.subscribe("Large", "reader.read", handle), broker.connected() as client:
-            await client.jetstream().delete_consumer(streams.STREAM, f"{streams.LATE}-Large")  # as after its 15 minutes
+            await client.jetstream().delete_consumer(
+                jetstream_stream_setup.STREAM, f"{jetstream_stream_setup.LATE}-Large"
+            )  # as after its 15 minutes
         with pytest.raises(ConnectionError, match="resource"):
             await fill()
         server.kill()

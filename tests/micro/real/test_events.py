@@ -14,8 +14,8 @@ from sloth.errors import ConfigError
 from sloth.kube.retry import Policy
 from sloth.micro import Service, current, on, publish
 from sloth.micro.brokers import Message, jetstream_consumer, nats, open_broker, use_broker
+from sloth.micro.brokers.jetstream_stream_setup import STREAM
 from sloth.micro.brokers.memory import MemoryBroker
-from sloth.micro.brokers.streams import STREAM
 from sloth.micro.context import remaining_seconds
 from sloth.micro.events import subscribe_all, subscribed_events, wait_for_events
 from sloth.micro.testing import serving

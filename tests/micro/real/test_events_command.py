@@ -15,7 +15,7 @@ from sloth.errors import UsageError
 from sloth.micro import kept_events, publish
 from sloth.micro.brokers import nats
 from sloth.micro.testing import serving
-from sloth.operations.micro import events
+from sloth.operations.micro import query_waiting_and_failed_events
 from tests.micro import peers
 from tests.micro.real.test_event_delivery import create_mail
 from tests.micro.real.test_events import Paid, publish_all
@@ -93,7 +93,9 @@ def test_a_pod_asks_the_deployed_broker(broker, monkeypatch):
 
     pods = [create_pod("nats", "nats", "running"), create_pod("crashed", "service", "waiting")]
     client = SimpleNamespace(list=lambda *_, **__: pods, exec=execute)
-    monkeypatch.setattr(events, "open_target", lambda *_: nullcontext(SimpleNamespace(client=client, name="lab")))
+    monkeypatch.setattr(
+        query_waiting_and_failed_events, "open_target", lambda *_: nullcontext(SimpleNamespace(client=client, name="lab"))
+    )
     run("list", "-n", "staging", error="micro/broker-unreachable")
     pods.append(create_pod("mail", "service", "running"))
     assert "next: sloth micro events retry --all --namespace staging" in run("list", "-n", "staging")

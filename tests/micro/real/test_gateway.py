@@ -15,7 +15,7 @@ from joserfc.jwk import ECKey
 
 from sloth.errors import ConfigError
 from sloth.micro.faults import PROBLEM_TYPE, Fault
-from sloth.micro.gateway.tokens import create_key
+from sloth.micro.gateway.jwt_keys_and_signing import create_key
 from tests.micro.envoy import JWT, KEY, Echo, Gateway, bearer, load, route, send, until
 from tests.ports import free_port
 

@@ -7,9 +7,9 @@ import yaml
 
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.micro.gateway.export import export_objects
-from sloth.micro.gateway.pod import with_mounted_secrets
-from sloth.micro.gateway.route_claims import Claimant, decide_claims
+from sloth.micro.gateway.export_as_gateway_api import export_objects
+from sloth.micro.gateway.pod_arguments_and_mounts import with_mounted_secrets
+from sloth.micro.gateway.resolve_route_conflicts import Claimant, decide_claims
 from sloth.micro.gateway.settings import read_settings
 from tests.micro.envoy import JWT, route, until
 from tests.micro.real.test_pilot import kube  # noqa: F401

@@ -9,8 +9,8 @@ import pytest
 
 from sloth.micro import Fault, Service, get
 from sloth.micro.context import NO_RETRY_HEADER
-from sloth.micro.gateway.envoy import guards
-from sloth.micro.gateway.tokens import create_key, public_jwks
+from sloth.micro.gateway.envoy import token_and_role_filters
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks
 from tests.micro.accounts import Accounts
 from tests.micro.envoy import JWT, KEY, Echo, Gateway, bearer, route, send, until
 from tests.micro.server import served
@@ -150,7 +150,7 @@ def test_one_caller_does_not_use_up_the_limit_of_another(trusting):
 
 
 def test_a_used_token_ends_when_its_key_leaves_the_issuers_list(trusting, monkeypatch):
-    monkeypatch.setattr(guards, "_KEYS_SECONDS", 1)
+    monkeypatch.setattr(token_and_role_filters, "_KEYS_SECONDS", 1)
     published, used = [JWT["jwks"]], bearer()
     with Gateway() as gateway, Echo(reply=lambda _: (200, {}, published[-1].encode())) as issuer:
         gateway.serve([route("GET /x", auth="jwt", cache="1h")], trusting, jwt=JWT | {"jwks": f"http://127.0.0.1:{issuer.port}/"})

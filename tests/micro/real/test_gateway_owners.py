@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from sloth.micro import File, Form, Service, post
 from sloth.micro.describe import describe_service
 from sloth.micro.forms import encode_form
-from sloth.micro.gateway.annotations import build_route_annotations
+from sloth.micro.gateway.routes_as_service_annotations import build_route_annotations
 from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.routes import PREFIX_ANNOTATION
+from sloth.micro.route_types_and_checks import PREFIX_ANNOTATION
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, until
 from tests.micro.server import served
 

@@ -6,10 +6,10 @@ import msgspec
 import pytest
 
 from sloth.micro.describe import describe_service
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, project_issuer
 from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.tokens import create_key, project_issuer
-from sloth.micro.routes import JWT_ANNOTATION, PREFIX_ANNOTATION, PROJECT_LABEL, ROUTES_ANNOTATION
+from sloth.micro.route_types_and_checks import JWT_ANNOTATION, PREFIX_ANNOTATION, PROJECT_LABEL, ROUTES_ANNOTATION
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, until
 from tests.micro.server import served
 

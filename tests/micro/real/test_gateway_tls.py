@@ -13,8 +13,8 @@ from joserfc import jwt
 from joserfc.jwk import ECKey
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-from sloth.micro.gateway.envoy import guards
-from sloth.micro.gateway.tokens import create_key, public_jwks
+from sloth.micro.gateway.envoy import token_and_role_filters
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks
 from tests.micro.envoy import JWT, KEY, Echo, Gateway, bearer, route, until
 
 
@@ -97,7 +97,7 @@ def test_keys_come_from_a_verified_server_and_roles_from_a_nested_claim(tmp_path
 
 
 def test_keys_follow_the_issuer_and_outlast_its_failure(monkeypatch):
-    monkeypatch.setattr(guards, "_KEYS_SECONDS", 1)
+    monkeypatch.setattr(token_and_role_filters, "_KEYS_SECONDS", 1)
     new, answers = create_key(), [(500, {}, b"")]
     with Gateway() as gateway, Echo() as echo, Echo("keys", lambda _: answers[-1]) as issuer:
         gateway.serve([route("GET /x", auth="jwt")], echo, jwt=JWT | {"jwks": f"http://127.0.0.1:{issuer.port}/keys"})

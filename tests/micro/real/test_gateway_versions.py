@@ -6,18 +6,18 @@ from itertools import product
 import pytest
 from msgspec.structs import replace
 
-from sloth.micro.gateway.annotations import build_route_annotations
-from sloth.micro.gateway.service_discovery import build_route_table
-from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.tokens import create_key, public_jwks
-from sloth.micro.gateway.versions import (
+from sloth.micro.gateway.group_pods_by_routes import (
     build_pod_annotations,
     build_service_annotations,
     group_pods_by_version,
     has_per_pod_routes,
 )
-from sloth.micro.routes import JWT_ANNOTATION, PREFIX_ANNOTATION, PROJECT_LABEL
-from sloth.operations.micro.deployment.stages import _can_update_service_late
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks
+from sloth.micro.gateway.routes_as_service_annotations import build_route_annotations
+from sloth.micro.gateway.service_discovery import build_route_table
+from sloth.micro.gateway.settings import read_settings
+from sloth.micro.route_types_and_checks import JWT_ANNOTATION, PREFIX_ANNOTATION, PROJECT_LABEL
+from sloth.operations.micro.deployment.order_changes_into_stages import _can_update_service_late
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, send
 
 OPEN, GUARDED = build_route_annotations([route("GET /a/{id}")]), build_route_annotations([route("GET /a/{id}", roles=["admin"])])

@@ -15,7 +15,7 @@ from msgspec.structs import astuple
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.micro.client.transport import Response
+from sloth.micro.client.transport_protocol import Response
 from sloth.micro.openapi import create_openapi
 from tests.micro import guest_api
 from tests.micro.call_contract import collect, fault_of

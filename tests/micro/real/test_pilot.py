@@ -13,9 +13,9 @@ import msgspec
 import pytest
 
 from sloth.kube import AsyncClient, Client, Impersonation
-from sloth.micro.gateway import pilot, pod, service_discovery
+from sloth.micro.gateway import pilot, pod_arguments_and_mounts, service_discovery
 from sloth.micro.gateway.openapi_fetcher import MAX_BYTES, fetch_document
-from sloth.micro.routes import OPENAPI_ANNOTATION, ROUTES_ANNOTATION
+from sloth.micro.route_types_and_checks import OPENAPI_ANNOTATION, ROUTES_ANNOTATION
 from sloth.testing.kube import FakeKube
 from tests.kube.real import RealKube
 from tests.kube.world import kubeconfig
@@ -121,7 +121,9 @@ def kube(tmp_path):
 def least_rights(client, connection):
     """A connection of a service account that has the pod's rules and no others."""
     rbac, named = "rbac.authorization.k8s.io", {"metadata": {"name": "pilot"}}
-    client.create({"apiVersion": f"{rbac}/v1", "kind": "ClusterRole", **named, "rules": list(pod.CLUSTER_RULES)})
+    client.create(
+        {"apiVersion": f"{rbac}/v1", "kind": "ClusterRole", **named, "rules": list(pod_arguments_and_mounts.CLUSTER_RULES)}
+    )
     binding = {
         "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "pilot"},
         "subjects": [{"kind": "User", "name": "pilot"}],

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from sloth.operations.micro.deployment.path_prefixes import render_prefix_guard
+from sloth.operations.micro.deployment.check_asgi_apps_under_prefix import render_prefix_guard
 from tests.kube.addons.helm import helm
 from tests.micro.unit.test_app_checks import release_app
 

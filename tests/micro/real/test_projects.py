@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.operations.micro.project import describe_project, load_project
+from sloth.operations.micro.load_project import describe_project, load_project
 from tests.micro.postgres import run_postgres
 from tests.micro.server import ROOT, clean_environment
 

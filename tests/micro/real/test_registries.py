@@ -13,7 +13,7 @@ from sloth.errors import ConfigError
 from sloth.kube import ApiError, Client
 from sloth.micro import Fault
 from sloth.micro.registries import Endpoint, find_endpoints, kubernetes, open_registry
-from sloth.micro.registries.permissions import ROLE_RULES
+from sloth.micro.registries.kubernetes_rbac_rules import ROLE_RULES
 from sloth.model.secret import Secret
 from tests.kube.real import RealKube
 from tests.micro.callees import Notes

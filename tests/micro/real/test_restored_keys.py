@@ -7,8 +7,8 @@ import pytest
 from joserfc import jwt
 from joserfc.jwk import KeySet
 
-from sloth.backup import project_keys
-from sloth.backup.project_keys import list_key_ids, replace_keys_except
+from sloth.backup import rotate_restored_signing_keys
+from sloth.backup.rotate_restored_signing_keys import list_key_ids, replace_keys_except
 from tests.micro.real import test_deploy
 from tests.micro.real.test_rollout import ISSUING
 
@@ -36,7 +36,7 @@ def test_no_object_trusts_a_replaced_key_even_after_an_interruption(shop, client
     assert replace_keys_except(list_key_ids(client), client) == {}
 
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-        patch.setattr(project_keys, "_list_checksum_patches", interrupt)
+        patch.setattr(rotate_restored_signing_keys, "_list_checksum_patches", interrupt)
         replace_keys_except([], client)
     assert replace_keys_except([], client) == {f"{shop.name}/{name}": "" for name in names}
 

@@ -12,7 +12,7 @@ import yaml
 
 from sloth.kube import Client
 from sloth.micro.await_job import await_job
-from sloth.operations.micro.deployment import actions, gateway, rollout
+from sloth.operations.micro.deployment import actions, build_and_find_gateway, rollout
 from tests.kube.addons.helm import helm
 from tests.kube.real import RealKube
 from tests.micro.real import test_deploy
@@ -159,7 +159,7 @@ def test_who_cannot_read_the_gateway_names_it_and_hears_of_refusals(shop, client
         about = {"kind": "Service", "name": "users", "namespace": shop.name}
         create(client, "events", "a", shop.name, involvedObject=about, reason="RouteRefused", message="GET /users is refused")
 
-    monkeypatch.setattr(gateway, "find_gateway", lambda _: gateway.InstalledGateway("", "", None))
+    monkeypatch.setattr(build_and_find_gateway, "find_gateway", lambda _: build_and_find_gateway.InstalledGateway("", "", None))
     monkeypatch.setattr(rollout, "wait_ready", lambda *_, **__: None)
     monkeypatch.setattr("sloth.operations.micro.deployment.route_checks.time", SimpleNamespace(sleep=refuse))  # after the rollout
     shop.write("deploy.gateway = false")
@@ -170,7 +170,7 @@ def test_who_cannot_read_the_gateway_names_it_and_hears_of_refusals(shop, client
 
 
 def test_policies_for_a_gateway_that_comes_later_are_warned_about(shop, client, monkeypatch):
-    monkeypatch.setattr(gateway, "find_gateway", lambda _: None)
+    monkeypatch.setattr(build_and_find_gateway, "find_gateway", lambda _: None)
     shop.write("deploy.gateway = false")
     assert "the cluster has no gateway" in shop.run("deploy", "--dry-run", "--registry", f"{shop.registry}/team").output
 
@@ -240,10 +240,10 @@ class MountingKube(RealKube):
 
 def test_envoy_gets_no_token_for_the_api(shop, client, tmp_path_factory, request):
     shop.deploy()
-    spec = client.get("deployments", gateway.NAME, shop.name)["spec"]["template"]["spec"]
+    spec = client.get("deployments", build_and_find_gateway.NAME, shop.name)["spec"]["template"]["spec"]
     server = MountingKube(tmp_path_factory.mktemp("kube"))
     request.addfinalizer(server.stop)
     with Client(server.connection) as admin:
-        create(admin, "serviceaccounts", gateway.NAME, "default")
+        create(admin, "serviceaccounts", build_and_find_gateway.NAME, "default")
         pod = create(admin, "pods", "a", "default", spec=spec)["spec"]
     assert [each["name"] for each in pod["containers"] if "kube-api-access" in str(each["volumeMounts"])] == ["pilot"]

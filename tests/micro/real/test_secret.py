@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.kube import Client
-from sloth.operations.micro.deployment import env_secret
+from sloth.operations.micro.deployment import store_env_file_as_secret
 from tests.micro.real import test_deploy
 
 client, kube, registry, shop = test_deploy.client, test_deploy.kube, test_deploy.registry, test_deploy.shop
@@ -50,7 +50,7 @@ def test_an_answer_covers_only_the_values_that_were_compared(shop, client, monke
         return True
 
     store(shop, "WORD=sesame")
-    monkeypatch.setattr(env_secret, "ask_waiver", accept_late)
+    monkeypatch.setattr(store_env_file_as_secret, "ask_waiver", accept_late)
     store(shop, "WORD=hunter2\nNEW=2", code=15)
     assert read_values(shop, client) == {"WORD": "sesame", "NEW": "theirs"}
 

@@ -9,13 +9,13 @@ import yaml
 
 from sloth.addon_manager.definition import load_addon
 from sloth.applications import postgres
-from sloth.applications.ingress import render_ingress_objects
+from sloth.applications.render_site_ingress import render_ingress_objects
 from sloth.config.schema_assembly import values_schema
 from sloth.config.schema_validator import find_schema_errors
 from sloth.errors import KubernetesError
 from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import read_settings
-from sloth.operations.addons.set_values import parse_settings
+from sloth.operations.addons.parse_set_flags import parse_settings
 from sloth.operations.micro.deployment import database, rollout
 from tests.kube.addons.helm import helm
 from tests.micro.real import test_deploy

@@ -10,7 +10,7 @@ from aiohttp.test_utils import RawTestServer
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.trace.v1.trace_pb2 import Span
 
-from sloth.operations.micro.project import describe_project, load_project
+from sloth.operations.micro.load_project import describe_project, load_project
 from sloth.operations.micro.scaffold.new_project import create_project
 from tests.micro.envoy import Gateway, until
 from tests.micro.peers import nats

@@ -9,7 +9,7 @@ import yaml
 
 from sloth.kube import AsyncClient, Client
 from sloth.micro.gateway import pilot, service_discovery
-from sloth.operations.micro.deployment import actions, history, rollout, service_objects
+from sloth.operations.micro.deployment import actions, rollout, service_objects, store_rollback_versions
 from sloth.operations.micro.deployment.target_cluster import Target
 from tests.kube.workloads.cluster import NODE, ControlledKube, Hand, ready_status
 from tests.micro.envoy import JWT, Echo, Gateway, load, until
@@ -139,11 +139,13 @@ def test_a_rollback_brings_back_services_with_their_routes(shop, client, gateway
 
     pod = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "nightly"}]}
     create(client, "cronjobs", "a", shop.name, spec={"schedule": "@daily", "jobTemplate": {"spec": {"template": {"spec": pod}}}})
-    service = history.to_restorable_manifest(client.get("services", "post", shop.name))
+    service = store_rollback_versions.to_restorable_manifest(client.get("services", "post", shop.name))
     service["metadata"]["namespace"] = "default"
     damaged = {"a": [service, {"kind": "Deployment", "metadata": service["metadata"]}], "b": [service | {"spec": [1]}]}
     for name, objects in damaged.items():
-        history.write_history(Target(client, "real", None), name, "default", history.History(objects))
+        store_rollback_versions.write_history(
+            Target(client, "real", None), name, "default", store_rollback_versions.History(objects)
+        )
     kept = set()
     monkeypatch.setattr(actions.SshDelivery, "remove_unused", lambda _self, _names, used: kept.update(used))
     actions._remove_unused_images(Target(client, "real", own=object()), shop.name)

@@ -8,10 +8,10 @@ from prometheus_client import REGISTRY
 
 from sloth.kube.retry import Policy
 from sloth.micro import Service, on, publish
-from sloth.micro.brokers import jetstream_consumer, open_broker, stream_maintenance, streams
-from sloth.micro.brokers.base import format_handlers
+from sloth.micro.brokers import jetstream_consumer, jetstream_stream_setup, open_broker, stream_maintenance
+from sloth.micro.brokers.broker_protocol import format_handlers
 from sloth.micro.testing import serving
-from sloth.operations.micro.events import _format_answer
+from sloth.operations.micro.query_waiting_and_failed_events import _format_answer
 from tests.micro.real.test_event_delivery import ask, managing
 from tests.micro.real.test_events import Books, Mail, Paid, Shipped, brokers, publish_all, server  # noqa: F401
 from tests.micro.waiting import in_loop, until
@@ -27,7 +27,7 @@ async def count_waiting():
 async def establish(*services):
     """Leave the subscriptions as they are long after their first start."""
     async with serving(*services), managing() as manager:
-        await manager.delete_consumer(streams.STREAM, "_late-Paid")
+        await manager.delete_consumer(jetstream_stream_setup.STREAM, "_late-Paid")
 
 
 @pytest.mark.parametrize(
@@ -38,9 +38,11 @@ async def establish(*services):
 async def test_only_an_age_limit_of_the_owner_stays_and_is_named(earlier, age, caplog):
     async with managing() as manager:
         if earlier:
-            await manager.add_stream(name=streams.STREAM, subjects=["sloth.events.>"], retention="interest", **earlier)
+            await manager.add_stream(
+                name=jetstream_stream_setup.STREAM, subjects=["sloth.events.>"], retention="interest", **earlier
+            )
         await publish(Paid(1))
-        assert (await manager.stream_info(streams.STREAM)).config.max_age == age
+        assert (await manager.stream_info(jetstream_stream_setup.STREAM)).config.max_age == age
     assert ("deletes events that have waited" in caplog.text) == bool(age)
 
 
@@ -70,7 +72,7 @@ async def test_the_first_handler_gets_what_was_too_young_to_drop():
     await asyncio.sleep(0.05)
     await publish_all([70, 71])
     async with open_broker().connected() as client:
-        limit = (await client.jetstream().get_msg(streams.STREAM, 71)).time - timedelta(milliseconds=20)
+        limit = (await client.jetstream().get_msg(jetstream_stream_setup.STREAM, 71)).time - timedelta(milliseconds=20)
         assert await stream_maintenance.drop_events(client, "_unclaimed-Paid", before=limit) == 70
     async with serving(mail := Mail()):
         await until(lambda: 71 in mail.orders)
@@ -140,7 +142,9 @@ async def test_over_a_thousand_failing_events_hold_up_no_other(monkeypatch, capl
     await publish_all(range(1101))
     if is_existing:
         async with managing() as manager:
-            await manager.add_consumer(streams.STREAM, durable_name="mail-thank-Paid", filter_subject="sloth.events.Paid")
+            await manager.add_consumer(
+                jetstream_stream_setup.STREAM, durable_name="mail-thank-Paid", filter_subject="sloth.events.Paid"
+            )
     async with serving(mail := Mail(failures=1100)):
         await until(lambda: mail.orders == [1100])
     assert "mail-thank-Paid: stopping while 1100 events wait" in caplog.text

@@ -4,11 +4,11 @@ import pytest
 
 from sloth.errors import ConfigError
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.routes import PEERS_VARIABLE, PREFIX_ANNOTATION
-from sloth.operations.micro.deployment.gateway import InstalledGateway
-from sloth.operations.micro.deployment.path_prefixes import check_prefixed_apps
+from sloth.micro.route_types_and_checks import PEERS_VARIABLE, PREFIX_ANNOTATION
+from sloth.operations.micro.deployment.build_and_find_gateway import InstalledGateway
+from sloth.operations.micro.deployment.check_asgi_apps_under_prefix import check_prefixed_apps
 from sloth.operations.micro.deployment.sharing_checks import warn_of_gateway_omissions
-from sloth.operations.micro.project import Described
+from sloth.operations.micro.load_project import Described
 from tests.micro.envoy import route
 from tests.micro.unit.test_own_broker import create_release, create_target
 

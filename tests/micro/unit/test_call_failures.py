@@ -4,7 +4,7 @@ import pytest
 
 from sloth.micro import Breaker, Fault, Service, get
 from sloth.micro.app import App
-from sloth.micro.client.transport import Response
+from sloth.micro.client.transport_protocol import Response
 from sloth.micro.testing import serving
 from tests.micro.asgi import ask, call
 from tests.micro.call_contract import fault_of

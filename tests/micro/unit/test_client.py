@@ -9,12 +9,12 @@ from prometheus_client import REGISTRY
 from sloth.errors import ConfigError
 from sloth.kube.retry import Policy
 from sloth.micro import Breaker, Service, current, deadline, delete, get, post
-from sloth.micro.client import calls, endpoint_pool
-from sloth.micro.client.breaker import Circuit
-from sloth.micro.client.transport import Response, TransportError
+from sloth.micro.client import call_with_retries, endpoint_pool
+from sloth.micro.client.circuit_breaker import Circuit
+from sloth.micro.client.transport_protocol import Response, TransportError
 from sloth.micro.registries import Endpoint
 from sloth.micro.registries.memory import MemoryRegistry
-from sloth.micro.routes import READY_PATH
+from sloth.micro.route_types_and_checks import READY_PATH
 from sloth.micro.testing import acting_as, serving
 from tests.micro.call_contract import TRACE, CallContract, fault_of, handling
 from tests.micro.callees import Notes
@@ -65,7 +65,7 @@ class Script:
 def quick(monkeypatch):
     for name in ("SLOTH_REGISTRY", "SLOTH_BROKER"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(calls, "_BACKOFF", Policy(first=0.001))
+    monkeypatch.setattr(call_with_retries, "_BACKOFF", Policy(first=0.001))
     monkeypatch.setattr(endpoint_pool, "_BACKOFF", Policy(first=0.001, longest=0.01))
     monkeypatch.setattr(endpoint_pool, "CHECK_SECONDS", 0.01)
 

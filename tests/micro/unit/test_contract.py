@@ -9,7 +9,7 @@ import schemathesis
 from sloth.errors import ConfigError
 from sloth.micro.describe import describe_service
 from sloth.micro.openapi import create_openapi
-from sloth.micro.routes import routes_from_openapi
+from sloth.micro.route_types_and_checks import routes_from_openapi
 from sloth.micro.service import to_service_name
 from tests.micro.samples import Sample
 from tests.micro.unit.test_requests import Shop

@@ -13,9 +13,9 @@ from msgspec import Meta, Struct
 
 from sloth.micro import Body, File, Form, Service, current, get, post
 from sloth.micro.app import App
-from sloth.micro.client.memory import MemoryTransport
+from sloth.micro.client.in_process_transport import MemoryTransport
 from sloth.micro.openapi import create_openapi
-from sloth.operations.micro.openapi_client.client_source import render_client_module
+from sloth.operations.micro.openapi_client.render_client_source import render_client_module
 from tests.micro.asgi import ask, call, scope_of
 
 

@@ -6,11 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.micro import Context, Fault, gateway_peers
-from sloth.micro.gateway.tokens import create_key
-from sloth.micro.gateway_headers import GatewayHeaders
-from sloth.micro.gateway_peers import FRESH_SECONDS, IDLE_SECONDS, PAUSE_SECONDS, STALE_SECONDS, GatewayPeers
-from sloth.micro.guards import require_certificate
+from sloth.micro import Context, Fault, verify_gateway_address
+from sloth.micro.drop_unverified_headers import GatewayHeaders
+from sloth.micro.gateway.jwt_keys_and_signing import create_key
+from sloth.micro.route_access_guards import require_certificate
+from sloth.micro.verify_gateway_address import FRESH_SECONDS, IDLE_SECONDS, PAUSE_SECONDS, STALE_SECONDS, GatewayPeers
 from tests.micro.envoy import JWT, bearer
 
 OLD, NEW, STRANGER = "192.0.2.1", "192.0.2.2", "192.0.2.9"
@@ -34,7 +34,7 @@ def dns(monkeypatch):
         return [(socket.AF_INET, socket.SOCK_STREAM, 6, dns.full_name, (each, 0)) for each in dns.pods.get(name, dns.answer)]
 
     monkeypatch.setattr(asyncio.BaseEventLoop, "getaddrinfo", look_up)
-    monkeypatch.setattr(gateway_peers, "monotonic", lambda: dns.now)
+    monkeypatch.setattr(verify_gateway_address, "monotonic", lambda: dns.now)
     monkeypatch.setenv("SLOTH_GATEWAY_NAMESPACE", "edge")
     for name, value in JWT.items():
         monkeypatch.setenv(f"SLOTH_AUTH_{name.upper()}", value)
@@ -75,7 +75,7 @@ def test_a_known_gateway_alone_forwards_a_certificate(monkeypatch, dns):
     def forward(peer):
         asyncio.run(require_certificate(Context({"x-forwarded-client-cert": "Hash=1"}, scope={"client": peer and (peer, 1)})))
 
-    gateway_peers.get_shared_peers.cache_clear()
+    verify_gateway_address.get_shared_peers.cache_clear()
     monkeypatch.setenv("SLOTH_AUTH_TRUST_GATEWAY", "1")
     with monkeypatch.context() as unset:
         unset.delenv("SLOTH_GATEWAY_NAMESPACE")
@@ -111,7 +111,7 @@ def test_the_addresses_follow_a_rollout_and_outlast_only_a_short_failure_of_dns(
         assert await list_known(STALE_SECONDS, socket.EAI_AGAIN) == []
         assert await list_known(IDLE_SECONDS, [NEW]) == [NEW]
         assert await list_known(IDLE_SECONDS, socket.EAI_NONAME) == []
-        monkeypatch.setattr(gateway_peers, "WAIT_SECONDS", 0.001)
+        monkeypatch.setattr(verify_gateway_address, "WAIT_SECONDS", 0.001)
         assert await list_known(IDLE_SECONDS, None) == []
 
     peers = GatewayPeers()

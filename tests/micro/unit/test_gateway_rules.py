@@ -6,13 +6,20 @@ import pytest
 
 from sloth.errors import ConfigError
 from sloth.micro.gateway.cache import ResponseCache
-from sloth.micro.gateway.docs import merge_openapi
-from sloth.micro.gateway.export import export_objects
-from sloth.micro.gateway.route_claims import MAX_ROUTES, Claimant, decide_claims
+from sloth.micro.gateway.export_as_gateway_api import export_objects
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks
+from sloth.micro.gateway.merged_openapi_docs import merge_openapi
+from sloth.micro.gateway.resolve_route_conflicts import MAX_ROUTES, Claimant, decide_claims
 from sloth.micro.gateway.service_discovery import build_route_table, find_endpoints
 from sloth.micro.gateway.settings import DEV_ISSUER, read_settings
-from sloth.micro.gateway.tokens import create_key, public_jwks
-from sloth.micro.routes import GATEWAY_ANNOTATION, OPENAPI_ANNOTATION, ROUTES_ANNOTATION, Rules, check_route, routes_from_openapi
+from sloth.micro.route_types_and_checks import (
+    GATEWAY_ANNOTATION,
+    OPENAPI_ANNOTATION,
+    ROUTES_ANNOTATION,
+    Rules,
+    check_route,
+    routes_from_openapi,
+)
 from tests.micro.envoy import JWT, KEY, route
 
 SETTINGS = read_settings({"jwt": JWT, "middleware": {"hide": {"remove_fields": ["a"]}}})

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 from fastapi import BackgroundTasks, FastAPI, Request
 
-from sloth.micro.app_wrapper import Host
 from sloth.micro.context import remaining_seconds
+from sloth.micro.probes_and_metrics_wrapper import Host
 from tests.micro.asgi import ask, scope_of
 from tests.micro.waiting import in_loop
 

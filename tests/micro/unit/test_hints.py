@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sloth.errors import UsageError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.micro.deployment.target_cluster import TargetOptions, open_target
 
 CONFIG = {

@@ -10,15 +10,15 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from sloth.errors import ConfigError
-from sloth.micro import Caller, Fault, JwtGuard, Login, Service, current, get, stream, streams, tokens
-from sloth.micro.gateway.docs import merge_openapi
-from sloth.micro.gateway.export import export_objects
-from sloth.micro.gateway.route_claims import Claimant, decide_claims
+from sloth.micro import Caller, Fault, JwtGuard, Login, Service, current, get, stream, tokens, websocket_stream_server
+from sloth.micro.gateway.export_as_gateway_api import export_objects
+from sloth.micro.gateway.merged_openapi_docs import merge_openapi
+from sloth.micro.gateway.resolve_route_conflicts import Claimant, decide_claims
 from sloth.micro.gateway.settings import read_settings
 from sloth.micro.openapi import create_openapi
-from sloth.micro.routes import check_route, find_routes_missing_login
+from sloth.micro.route_types_and_checks import check_route, find_routes_missing_login
 from sloth.micro.token_settings import KEY_VARIABLE, VARIABLES
-from sloth.operations.micro.route_list import RouteList
+from sloth.operations.micro.format_gateway_routes import RouteList
 from tests.micro.accounts import Accounts
 from tests.micro.asgi import call
 from tests.micro.call_contract import fault_of
@@ -145,7 +145,7 @@ async def test_a_withdrawn_key_ends_an_open_stream(service, monkeypatch, tmp_pat
     for name, value in (issuer.environment | {"SLOTH_AUTH_JWKS": str(file)}).items():
         monkeypatch.setenv(name, value)
     monkeypatch.setattr(tokens, "FILE_SECONDS", 0)
-    monkeypatch.setattr(streams, "RECHECK_SECONDS", 0.01)
+    monkeypatch.setattr(websocket_stream_server, "RECHECK_SECONDS", 0.01)
     feed = service.client(token=issuer.token()).feed()
     assert await anext(feed) == "ann"
     file.write_text(Issuer("second").jwks)

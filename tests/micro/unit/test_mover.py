@@ -5,10 +5,10 @@ from contextlib import closing
 
 import pytest
 
-from sloth.micro.brokers.base import Message
-from sloth.micro.mover import backlogs as counting
-from sloth.micro.mover.backlogs import Backlogs
-from sloth.micro.mover.listener import Handler, Listener
+from sloth.micro.brokers.broker_protocol import Message
+from sloth.micro.mover import track_old_pod_backlogs as counting
+from sloth.micro.mover.intercept_old_nats_events import Handler, Listener
+from sloth.micro.mover.track_old_pod_backlogs import Backlogs
 from tests.micro.waiting import in_loop
 
 

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from sloth.errors import ConfigError
 from sloth.micro import Fault, Outbox, Service, current, on, outbox, post, provided, publish
-from sloth.micro.brokers import backlog, use_broker
+from sloth.micro.brokers import in_memory_message_queue, use_broker
 from sloth.micro.brokers.memory import MemoryBroker
 from sloth.micro.events import check_events, subscribed_events, wait_for_events
 from sloth.micro.testing import serving
@@ -175,7 +175,7 @@ def test_two_handlers_cannot_share_a_group():
 
 @in_loop
 async def test_the_options_work_on_a_broker_of_the_user(monkeypatch):
-    monkeypatch.setattr(backlog, "DRAIN_SECONDS", 0)
+    monkeypatch.setattr(in_memory_message_queue, "DRAIN_SECONDS", 0)
     inner = MemoryBroker()
     use_broker(SimpleNamespace(publish=inner.publish, subscribe=inner.subscribe))
     replicas = [create_stuck(concurrency=3, every_replica=True) for _ in range(2)]
@@ -187,8 +187,8 @@ async def test_the_options_work_on_a_broker_of_the_user(monkeypatch):
 
 @in_loop
 async def test_each_dropped_event_is_logged(monkeypatch, caplog):
-    monkeypatch.setattr(backlog, "DRAIN_SECONDS", 0)
-    monkeypatch.setattr(backlog, "_MAX_BYTES", 25_000)
+    monkeypatch.setattr(in_memory_message_queue, "DRAIN_SECONDS", 0)
+    monkeypatch.setattr(in_memory_message_queue, "_MAX_BYTES", 25_000)
     async with serving(create_stuck()):
         for _ in range(4):
             await publish(Ordered("x" * 10_000))

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.micro.routes import OWNS_VARIABLE, Route
+from sloth.micro.route_types_and_checks import OWNS_VARIABLE, Route
 from sloth.operations.micro.deployment.network_policies import get_prefix_owner_variable
 from tests.micro.unit.test_own_broker import create_release
 

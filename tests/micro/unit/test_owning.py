@@ -17,17 +17,17 @@ from starlette.applications import Starlette
 
 from sloth.errors import ConfigError
 from sloth.micro import Service
-from sloth.micro.app_wrapper import Host
 from sloth.micro.describe import describe_service
-from sloth.micro.gateway.annotations import apply_extra_annotations, build_route_annotations
-from sloth.micro.gateway.docs import merge_openapi
-from sloth.micro.gateway.export import export_objects
+from sloth.micro.gateway.export_as_gateway_api import export_objects
+from sloth.micro.gateway.merged_openapi_docs import merge_openapi
 from sloth.micro.gateway.middleware import merge_chain
-from sloth.micro.gateway.route_claims import MAX_OWNED, Claimant, decide_claims
+from sloth.micro.gateway.resolve_route_conflicts import MAX_OWNED, Claimant, decide_claims
+from sloth.micro.gateway.routes_as_service_annotations import apply_extra_annotations, build_route_annotations
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.routes import ROUTES_ANNOTATION, Route
-from sloth.operations.micro.project import Described, load_project
-from sloth.operations.micro.route_list import explain_omissions
+from sloth.micro.probes_and_metrics_wrapper import Host
+from sloth.micro.route_types_and_checks import ROUTES_ANNOTATION, Route
+from sloth.operations.micro.format_gateway_routes import explain_omissions
+from sloth.operations.micro.load_project import Described, load_project
 from tests.micro import owner
 from tests.micro.asgi import ask, scope_of
 from tests.micro.envoy import JWT, route

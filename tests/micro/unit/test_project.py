@@ -12,20 +12,20 @@ from types import SimpleNamespace
 import pytest
 from typer.testing import CliRunner
 
-from sloth.artifacts.layered_image import write_layer
+from sloth.artifacts.build_container_image import write_layer
 from sloth.cli.main import app
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import SlothError
 from sloth.files.env_file import read_secret_file
-from sloth.micro.gateway.tokens import create_key, public_jwks
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, public_jwks
 from sloth.operations.micro import command
-from sloth.operations.micro.dependencies.pins import read_pins
+from sloth.operations.micro.dependencies.pinned_framework_libraries import read_pins
 from sloth.operations.micro.deploy_settings import read_deploy_settings
-from sloth.operations.micro.deployment.readiness import wait_for_gateway_response
 from sloth.operations.micro.deployment.target_cluster import Target
-from sloth.operations.micro.env_variables import read_env_file, read_local_variables
+from sloth.operations.micro.deployment.wait_for_pods import wait_for_gateway_response
 from sloth.operations.micro.images import project_files
-from sloth.operations.micro.project import describe_project, load_project
+from sloth.operations.micro.load_project import describe_project, load_project
+from sloth.operations.micro.read_local_env_variables import read_env_file, read_local_variables
 
 COVERS = ("sloth/files/env_file.py",)
 

@@ -4,13 +4,13 @@ import pytest
 from packaging.specifiers import SpecifierSet
 
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.layered_image import OWN_PYTHON, Image
-from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.build_container_image import OWN_PYTHON, Image
+from sloth.artifacts.registry_mirrors_and_auth import Registries
 from sloth.errors import SlothError
-from sloth.operations.micro.dependencies.interpreter import find_project_python, is_python_allowed
+from sloth.operations.micro.dependencies.choose_python_version import find_project_python, is_python_allowed
 from sloth.operations.micro.images.base_images import BaseImages
 from sloth.operations.micro.images.build import WantedImages, build_images
-from sloth.operations.micro.project import load_project
+from sloth.operations.micro.load_project import load_project
 from tests.micro.unit.test_project import TABLE, write
 
 

@@ -21,7 +21,7 @@ from msgspec import Meta, Struct
 from sloth.micro import JSON, MSGPACK, Body, Fault, Header, Query, Service, current, delete, get, optional, post, put
 from sloth.micro.app import App
 from sloth.micro.context import outgoing_headers, remaining_seconds
-from sloth.micro.logs import JsonFormatter
+from sloth.micro.json_log_formatter import JsonFormatter
 from sloth.micro.router import Router
 from tests.micro.asgi import ask, call
 

@@ -6,8 +6,8 @@ import pytest
 
 from sloth.errors import UsageError
 from sloth.micro.kept_events import Answer, Waiting
-from sloth.model.options import Options
-from sloth.operations.micro.deployment import subscriptions
+from sloth.model.common_command_options import Options
+from sloth.operations.micro.deployment import check_removed_event_handlers
 from tests.micro.unit.test_own_broker import create_release, create_target
 
 BACKLOG = Answer([Waiting("mail-thank-Paid", "Paid", 3)])
@@ -27,8 +27,8 @@ def check(monkeypatch, answer, *, url="nats://events?jetstream=true", has_nats=T
         services=[SimpleNamespace(handlers=[("mail.confirm", "Paid")])],
         options=Options(user=SimpleNamespace(warn=warnings.append)),
     )
-    monkeypatch.setattr(subscriptions, "query_broker_via_pod", lambda *_: answer)
-    subscriptions.check_subscriptions(release, target, is_allowed=is_allowed)
+    monkeypatch.setattr(check_removed_event_handlers, "query_broker_via_pod", lambda *_: answer)
+    check_removed_event_handlers.check_subscriptions(release, target, is_allowed=is_allowed)
     return [text.split()[2] for text in warnings]
 
 
@@ -68,8 +68,8 @@ def test_leaving_an_external_jetstream_is_announced(monkeypatch, before, after, 
         return [{"kind": "Deployment", "spec": {"template": {"spec": {"containers": [{"env": variables, "envFrom": [{}]}]}}}}]
 
     release = create_release()
-    monkeypatch.setattr(subscriptions, "query_broker_via_pod", lambda *_: answer)
-    subscriptions.warn_of_broker_change(release, create_target({"deployments": deployed(before)}), deployed(after))
+    monkeypatch.setattr(check_removed_event_handlers, "query_broker_via_pod", lambda *_: answer)
+    check_removed_event_handlers.warn_of_broker_change(release, create_target({"deployments": deployed(before)}), deployed(after))
     assert [count in text and "secret" not in text for text in release.warnings] == ([True] if count else [])
 
 
@@ -80,5 +80,5 @@ def test_a_chart_is_compared_with_the_one_that_it_replaces(before, after, count)
     release = create_release(broker=after, secrets=("events",))
     release.services = [SimpleNamespace(name="mail", handlers=[("mail.confirm", "Paid")])]
     earlier = f"- name: SLOTH_BROKER\n  value: {before}\n- name: SLOTH_HANDLERS\n  value: mail.thank:Paid\nenvFrom:\n"
-    subscriptions.warn_of_exported_changes(release, earlier)
+    check_removed_event_handlers.warn_of_exported_changes(release, earlier)
     assert len(release.warnings) == count and "secret" not in str(release.warnings)

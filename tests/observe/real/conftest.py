@@ -93,5 +93,7 @@ def cluster(server, world, sloth, monkeypatch):  # noqa: F811
     assert sloth("up", "--yes").exit_code == 0
     world.state.save(replace(world.state.load(), kubeconfig=Secret(server.kubeconfig())))
     monkeypatch.setattr(threads, "time", time)
-    monkeypatch.setattr("sloth.operations.logins.certificate.SIGNER_TIMEOUT", 240.0)  # the signer starts slowly on a busy machine
+    monkeypatch.setattr(
+        "sloth.operations.logins.request_client_certificate.SIGNER_TIMEOUT", 240.0
+    )  # the signer starts slowly on a busy machine
     return world

@@ -8,13 +8,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.fleet.actor import Actor
+from sloth.fleet.acting_user import Actor
 from sloth.kube import ApiError, Client
 from sloth.kube.audit.reading import entries
 from sloth.kube.connection import Impersonation
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.secret import Secret
-from sloth.runtime.api_transport import KubeTransport
+from sloth.runtime.kube_transport_for_phases import KubeTransport
 from tests.e2e.cluster import eventually
 from tests.observe.nodes import keep_logs
 

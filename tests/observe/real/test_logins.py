@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from sloth.kube import Client
-from sloth.operations.logins import certificate
+from sloth.operations.logins import request_client_certificate
 from tests.e2e.cluster import eventually
 
 
@@ -121,7 +121,7 @@ def test_certificate_that_is_missing_or_too_long_is_not_handed_out(cluster, enve
     create = Client.create
     monkeypatch.setattr(Client, "create", lambda self, item: create(self, {**item, "spec": {**item["spec"], **change}}))
     if "signerName" in change:
-        monkeypatch.setattr(certificate, "SIGNER_TIMEOUT", 0.4)
+        monkeypatch.setattr(request_client_certificate, "SIGNER_TIMEOUT", 0.4)
     code, document = envelope("kubeconfig", "--user", "dee")
     assert (code, document["errors"][0]["code"]) == (15, "kubeconfig/not-signed")
     assert said in document["errors"][0]["detail"]

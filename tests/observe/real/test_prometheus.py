@@ -9,11 +9,11 @@ import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
+from sloth.backup.remove_systemd_timer import UNITS
 from sloth.backup.scripts import RUN
-from sloth.backup.timer import UNITS
-from sloth.certificates.certificate_file import CertificateFile
-from sloth.health.metrics import HELP
-from sloth.health.node_metrics import render_metrics_script
+from sloth.certificates.node_certificate_file_type import CertificateFile
+from sloth.health.install_node_metrics_timer import render_metrics_script
+from sloth.health.prometheus_gauges import HELP
 from sloth.operations.health.metrics_server import ClusterMetrics, serve_http
 from tests import tools
 from tests.e2e.cluster import eventually

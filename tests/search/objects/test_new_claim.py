@@ -2,11 +2,11 @@
 
 import pytest
 
-from sloth.cluster.volume_restore.new_claim import CreateClaim
+from sloth.cluster.volume_restore.create_local_pv_and_pvc import CreateClaim
 from sloth.errors import UsageError
 from sloth.kube import Client
-from sloth.model.phase import Api
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Api
 from tests.search.objects.cluster import make, wait_until
 from tests.unit.phases import orders
 

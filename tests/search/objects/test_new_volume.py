@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.volume_restore.new_volume import plan_new_volume
-from sloth.cluster.volume_restore.request import RestoreRequest
+from sloth.cluster.volume_restore.provision_new_volume import plan_new_volume
+from sloth.cluster.volume_restore.request_and_result_types import RestoreRequest
 from sloth.errors import SlothError
 from sloth.kube import Client
 from tests.search.objects.cluster import make, wait_until

@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 from tests.assistant.real.test_mcp import write_kubeconfig
 from tests.assistant.repository import git, write_files, write_spec
 from tests.kube.addons.toy import AddonWorld

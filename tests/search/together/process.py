@@ -22,20 +22,20 @@ import pytest
 import typer.main
 
 from sloth import registry
-from sloth.addon_manager.selection import SelectedAddon
-from sloth.applications import deploy_journal
+from sloth.addon_manager.select_and_order_addons import SelectedAddon
+from sloth.applications import deploy_lock_and_history_store
 from sloth.cli.main import app
 from sloth.contracts.provider import Machines
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.kube import Client
 from sloth.kube._sync.transport import Transport as HttpTransport
-from sloth.model.cloud import Catalogue, PriceList, Size
-from sloth.model.options import Options
+from sloth.model.cloud_plugin_types import Catalogue, PriceList, Size
+from sloth.model.common_command_options import Options
 from sloth.model.secret import Secret
-from sloth.operations.autoscaler import worker
-from sloth.operations.autoscaler.server import serve_grpc
-from sloth.operations.autoscaler.state_stores import NodeStore
-from sloth.runtime import api_transport, terminal_user
+from sloth.operations.autoscaler import background_scaling_loop
+from sloth.operations.autoscaler.grpc_server import serve_grpc
+from sloth.operations.autoscaler.read_cluster_state import NodeStore
+from sloth.runtime import kube_transport_for_phases, terminal_prompts_and_progress
 from sloth.runtime.maintenance.node_workspace import enter_node_workspace
 from tests import conftest  # noqa: F401  keeps requests for prices, versions and DNS records off the network
 from tests.degraded_cluster import toy
@@ -139,7 +139,12 @@ def _install(line):
     sys.addaudithook(_stay_on_loopback)
     server, start_client = line.call("locate_api"), Client.__init__
     patch, distribution, machines = pytest.MonkeyPatch(), toy.Able(), RemoteMachines(line)
-    open_session, answer, monotonic, skipped = api_transport.KubeTransport.open, HttpTransport.answer, time.monotonic, [0.0]
+    open_session, answer, monotonic, skipped = (
+        kube_transport_for_phases.KubeTransport.open,
+        HttpTransport.answer,
+        time.monotonic,
+        [0.0],
+    )
 
     def open_directly(transport, kubeconfig, endpoints, **options):
         line.call("require_api", [endpoint.login for endpoint in endpoints])
@@ -159,32 +164,32 @@ def _install(line):
 
     for target, value in {
         "sloth.registry.distribution": lambda _name: distribution,
-        "sloth.addon_manager.selection.catalogue": list,  # the default addons have images
-        "sloth.addon_manager.selection._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
-        "sloth.addon_manager.selection.SelectedAddon.needs": lambda addon, needs=SelectedAddon.needs: (
+        "sloth.addon_manager.select_and_order_addons.catalogue": list,  # the default addons have images
+        "sloth.addon_manager.select_and_order_addons._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
+        "sloth.addon_manager.select_and_order_addons.SelectedAddon.needs": lambda addon, needs=SelectedAddon.needs: (
             [] if addon.spec.use else needs(addon)
         ),
         "sloth.config.default_addons.is_autoscaler_served_on_nodes": lambda _: False,
-        "sloth.clouds.public_address.ask": lambda *_: "203.0.113.9/32",
+        "sloth.clouds.detect_own_public_ip.ask": lambda *_: "203.0.113.9/32",
         "sloth.cluster.cost_estimate.query_prices": lambda *_: PriceList(),
-        "sloth.cluster.volume_restore.databases._accepts_connections": lambda *_: True,
-        "sloth.operations.autoscaler.worker.ensure_pulumi_installed": lambda _: None,
-        "sloth.operations.autoscaler.worker.query_catalogue": lambda *_: _OFFER,
-        "sloth.runtime.api_access._choose_route": lambda *_, **__: None,
-        "sloth.runtime.context.make_installer": lambda _: None,
-        "sloth.runtime.context.ensure_cloud_requirements": lambda _: None,
-        "sloth.runtime.machines.cloud_machines": lambda *_, **__: machines,
-        "sloth.runtime.state_sync.lock_lending.INTERVAL": 0.2,
+        "sloth.cluster.volume_restore.finish_database_restores._accepts_connections": lambda *_: True,
+        "sloth.operations.autoscaler.background_scaling_loop.ensure_pulumi_installed": lambda _: None,
+        "sloth.operations.autoscaler.background_scaling_loop.query_catalogue": lambda *_: _OFFER,
+        "sloth.runtime.connect_kubernetes_client._choose_route": lambda *_, **__: None,
+        "sloth.runtime.run_context.make_installer": lambda _: None,
+        "sloth.runtime.run_context.ensure_cloud_requirements": lambda _: None,
+        "sloth.runtime.create_provider_adapter.cloud_machines": lambda *_, **__: machines,
+        "sloth.runtime.state_sync.lend_lock_to_autoscaler.INTERVAL": 0.2,
         "sloth.ssh.download.Connector": make_connector(lambda node: line.call("open_download", node)),
-        "sloth.ssh.session.SshTransport": lambda: Transport(line),
+        "sloth.ssh.step_batch_session.SshTransport": lambda: Transport(line),
         "os.fsync": lambda _descriptor: None,
         "time.monotonic": lambda: monotonic() + skipped[0],
         "time.sleep": sleep,
     }.items():
         patch.setattr(target, value)
     patch.setattr(Stop, "wait", lambda stop, seconds: stop.requested or sleep(seconds))
-    patch.setattr(deploy_journal, "_RENEWALS", 60)  # a waiting process's clock runs faster
-    patch.setattr(api_transport.KubeTransport, "open", open_directly)
+    patch.setattr(deploy_lock_and_history_store, "_RENEWALS", 60)  # a waiting process's clock runs faster
+    patch.setattr(kube_transport_for_phases.KubeTransport, "open", open_directly)
     patch.setattr(HttpTransport, "answer", announce_write)
     patch.setattr(Client, "__init__", connect_on_loopback)
     patch.setattr(Client, "logs", lambda *_, **__: iter(()))
@@ -233,8 +238,10 @@ def type_at_terminal(line, words, answer):
 
     _keyboard, terminal = os.openpty()
     with open(terminal) as sys.stdin, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(terminal_user, "read_answer", read_answer)
-        patch.setattr(terminal_user.TerminalUser, "is_terminal_only", True)  # although the test collects the output in files
+        patch.setattr(terminal_prompts_and_progress, "read_answer", read_answer)
+        patch.setattr(
+            terminal_prompts_and_progress.TerminalUser, "is_terminal_only", True
+        )  # although the test collects the output in files
         type_command(line, words)
 
 
@@ -247,7 +254,7 @@ def maintain(line, copies, secrets):
 def scale(line, copies, secrets, grow, remove):
     """Start sloth's server on a control-plane node, let cluster-autoscaler's stand-in call the server once, and do one step."""
     store = NodeStore(Options(), CLUSTER, copies=copies, secrets=secrets, folder=Path(mkdtemp(dir=".")).resolve())
-    server = worker.Worker(store, lambda event: print(event.title), Stop(worker.VERB))
+    server = background_scaling_loop.Worker(store, lambda event: print(event.title), Stop(background_scaling_loop.VERB))
     nodes = {machine.name: f"toy://{machine.id}" for machine in line.call("use_machines", "survey")}
     with serve_grpc(server, "127.0.0.1:0", server.refresh) as port:
         StandIn(secret_of(store.load()), port, lambda: nodes).loop(grow, remove)

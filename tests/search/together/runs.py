@@ -14,7 +14,7 @@ from multiprocessing.connection import Listener
 from tempfile import mkdtemp
 
 from sloth.errors import ConnectError, SlothError
-from sloth.model.step import Ask, Wait
+from sloth.model.node_step_types import Ask, Wait
 from sloth.node_setup import state_copy
 from tests.search.together import process
 from tests.unit.commands.world import _Locked

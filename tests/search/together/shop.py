@@ -8,7 +8,7 @@ from itertools import count
 from pathlib import Path
 
 from sloth.applications.application import Application
-from sloth.applications.credentials import issue_token
+from sloth.applications.issue_and_revoke_access_tokens import issue_token
 from tests.search.together.kube import BROKEN, is_ready, read_tag
 from tests.search.together.runs import Runs
 from tests.search.together.team import APPS, Team

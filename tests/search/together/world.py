@@ -14,9 +14,9 @@ import pytest
 import yaml
 
 from sloth.errors import ConnectError
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE
-from sloth.model.step import Result
-from sloth.node_setup.maintenance.steps import SECRETS
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE
+from sloth.model.node_step_types import Result
+from sloth.node_setup.maintenance.install_and_remove_steps import SECRETS
 from sloth.ssh.keys import parse_private_key, strip_key_comment
 from tests.degraded_cluster import toy
 from tests.degraded_cluster import world as degraded

@@ -12,8 +12,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from sloth.backup.scripts import RESTORE, RUN, SPOOL
-from sloth.model.step import Result
-from sloth.phases.volumes.migration.directory_marks import MARKS
+from sloth.model.node_step_types import Result
+from sloth.phases.volumes.migration.record_pvc_directories import MARKS
 from sloth.ssh import download
 from tests.backup_job import BackupJob
 from tests.unit.backup.material import Site

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
 from sloth.backup.manifest import split_signature
-from sloth.backup.volumes import list_kept_volumes
+from sloth.backup.query_node_volumes import list_kept_volumes
 from tests.search.volumes.shop import Shop
 
 CLAIMS = st.sampled_from(["orders", "photos"])

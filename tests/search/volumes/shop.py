@@ -20,8 +20,8 @@ from sloth.backup.state_entries import get_current_keys, with_keys
 from sloth.cli.main import app
 from sloth.errors import ConnectError, Interrupted
 from sloth.kube import Client
-from sloth.phases.volumes.migration.directory_marks import MARKS
-from sloth.runtime import api_transport
+from sloth.phases.volumes.migration.record_pvc_directories import MARKS
+from sloth.runtime import kube_transport_for_phases
 from sloth.ssh import download
 from sloth.testing.kube import FakeKube
 from tests.cli.volumes.conftest import HOSTNAME, Storage, affinity
@@ -156,9 +156,11 @@ class Shop(Disks):
         self.world = restore_flow.RestoringWorld(self.home, self._tick, name="shop").install(patch)
         distribution = restore_flow.Saving()
         patch.setattr(registry, "distribution", lambda _: distribution)
-        patch.setattr(api_transport, "KubeTransport", lambda *_, **__: SimpleNamespace(open=self._open_api))
+        patch.setattr(kube_transport_for_phases, "KubeTransport", lambda *_, **__: SimpleNamespace(open=self._open_api))
         patch.setattr(download, "Connector", make_connector(self.open_download))
-        patch.setattr("sloth.cluster.keep_volumes.generate_backup_keys", lambda _: keys())  # an RSA key takes a second
+        patch.setattr(
+            "sloth.cluster.back_up_replaced_node_volumes.generate_backup_keys", lambda _: keys()
+        )  # an RSA key takes a second
 
     def _handlers(self):
         return [

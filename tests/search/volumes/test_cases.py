@@ -6,19 +6,19 @@ import shutil
 import pytest
 
 from sloth.backup.storage import DirectoryLocation
-from sloth.cluster.volume_restore.mounting import Mounter
+from sloth.cluster.volume_restore.mount_pvcs_and_stop_workloads import Mounter
 from sloth.model.replicated_volumes import COPY_OF
-from sloth.runtime.spec import data_root
+from sloth.runtime.load_spec_and_state import data_root
 from tests.search.volumes.machine import hint_in, kill_at
 from tests.search.volumes.shop import Shop
 
 COVERS = (
     "sloth/cluster/volume_restore",
-    "sloth/cluster/keep_volumes.py",
+    "sloth/cluster/back_up_replaced_node_volumes.py",
     "sloth/operations/volumes",
-    "sloth/phases/volumes/kept_volumes.py",
+    "sloth/phases/volumes/restore_on_replacement_nodes.py",
     "sloth/operations/backup/restore_volumes.py",
-    "sloth/backup/unpack.py",
+    "sloth/backup/unpack_volume_on_node.py",
     "sloth/backup/integrity.py",
 )
 

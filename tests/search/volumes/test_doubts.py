@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.state_entries import get_unfinished_restore
-from sloth.cluster.volume_restore.new_claim import derive_volume_name
+from sloth.cluster.volume_restore.create_local_pv_and_pvc import derive_volume_name
 from sloth.errors import Interrupted, StateError
 from sloth.kube import Client
 from tests.search.volumes import test_cases
@@ -17,11 +17,11 @@ from tests.search.volumes.test_cases import refused
 
 COVERS = (
     "sloth/cluster/volume_restore",
-    "sloth/operations/backup/moved_pvcs.py",
+    "sloth/operations/backup/keep_moved_pvcs_on_restore.py",
     "sloth/operations/backup/pvc_directory_search.py",
     "sloth/operations/backup/restore_volumes.py",
     "sloth/operations/volumes",
-    "sloth/backup/lost_volumes.py",
+    "sloth/backup/track_pending_volume_restores.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")

@@ -19,9 +19,9 @@ COVERS = (
     "sloth/phases/volumes/exchange.py",
     "sloth/phases/volumes/guard.py",
     "sloth/phases/nodes/remove.py",
-    "sloth/backup/node_transfer.py",
-    "sloth/backup/moved_volumes.py",
-    "sloth/cluster/volume_loss.py",
+    "sloth/backup/copy_volume_between_nodes.py",
+    "sloth/backup/track_volume_moves.py",
+    "sloth/cluster/predict_volume_loss.py",
     "sloth/backup/serve_volume.sh",
 )
 
@@ -242,7 +242,9 @@ def test_node_that_is_not_ready_hands_over_once_its_containers_have_ended(shop, 
     shop.storage.pod("db", "orders", "work-2")
     shop.api.patch("pods", "db", {"metadata": {"finalizers": ["example.com/kubelet"]}})  # nothing confirms its end
     shop.break_kubelet("work-2")
-    monkeypatch.setattr("sloth.node_setup.kubectl.api.parse_node_liveness", lambda *_, **__: False)  # toy kubelets always answer
+    monkeypatch.setattr(
+        "sloth.node_setup.kubectl.api_and_node_readiness.parse_node_liveness", lambda *_, **__: False
+    )  # toy kubelets always answer
     assert "sloth ssh work-2 -- sudo reboot" in refused(shop, REMOVE, "volumes/would-be-lost")
     assert "work-2" in shop.schedulable()
     del shop.world.host("work-2").facts["users"]
@@ -256,7 +258,7 @@ def test_breaks_of_the_line_do_not_end_the_move(shop, monkeypatch):
             raise ConnectError("connect/unreachable", f"timed out at {moments.pop(0)}", hint="sloth status")
 
     old, moments = shop.disk("work-2"), ["send PVC", "receive PVC", "copy PVC", "compare PVC", "containers that use", "in place"]
-    monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
+    monkeypatch.setattr("sloth.net.retry_node_transfer._PAUSE", 0)
     assert shop.run(REMOVE, break_once).exit_code == 0 and not moments
     assert_handed_over(shop, old)
 
@@ -270,7 +272,7 @@ def test_set_aside_folder_is_no_duplicate_after_a_failed_move(shop):
 
 def test_the_only_server_hands_its_volumes_over_also_after_an_interruption(shop, monkeypatch):
     monkeypatch.setattr(
-        "sloth.phases.kubernetes.quorum.read_etcd_members", count_no_members
+        "sloth.phases.kubernetes.etcd_quorum_guard.read_etcd_members", count_no_members
     )  # degraded_cluster/test_server_move.py has an etcd
     for node in ("work-1", "work-2"):
         shop.api.cordon(node)

@@ -11,9 +11,9 @@ from tests.search.volumes.test_cases import refused
 from tests.search.volumes.test_doubts import BACK_UP, delete_claim, move_from
 
 COVERS = (
-    "sloth/phases/volumes/migration/directory_marks.py",
+    "sloth/phases/volumes/migration/record_pvc_directories.py",
     "sloth/operations/backup/pvc_directory_search.py",
-    "sloth/operations/backup/moved_pvcs.py",
+    "sloth/operations/backup/keep_moved_pvcs_on_restore.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")

@@ -17,10 +17,10 @@ COVERS = (
     "sloth/operations/volumes",
     "sloth/phases/volumes/exchange.py",
     "sloth/phases/volumes/views.py",
-    "sloth/model/volume_status.py",
-    "sloth/backup/node_disk_state.py",
+    "sloth/model/volume_data_location.py",
+    "sloth/backup/remember_node_disk_facts.py",
     "sloth/backup/list_folders.sh",
-    "sloth/cluster/keep_volumes.py",
+    "sloth/cluster/back_up_replaced_node_volumes.py",
 )
 
 pytestmark = pytest.mark.needs("openssl")

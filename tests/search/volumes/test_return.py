@@ -15,7 +15,7 @@ COVERS = (
     "sloth/cluster/lost_volumes.py",
     "sloth/phases/volumes/migration",
     "sloth/phases/volumes/exchange.py",
-    "sloth/phases/claim_pods.py",
+    "sloth/phases/restart_pods_using_pvc.py",
     "sloth/operations/backup/restore_volumes.py",
     "sloth/operations/volumes/restore.py",
 )
@@ -74,7 +74,7 @@ def test_up_finishes_the_restore_of_a_killed_removal(shop, moment):
 
 def test_restored_database_that_does_not_start_fails_the_run_and_is_checked_again(shop, monkeypatch):
     error = KubernetesError("volumes/database-not-ready", "orders does not accept connections", hint="sloth health")
-    monkeypatch.setattr("sloth.cluster.volume_restore.databases.finish_database_restores", lambda *_: [error])
+    monkeypatch.setattr("sloth.cluster.volume_restore.finish_database_restores.finish_database_restores", lambda *_: [error])
     shop.run(BACK_UP)
     shop.break_kubelet("work-2")
     shop.world.spec.write_text(

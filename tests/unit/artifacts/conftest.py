@@ -112,8 +112,8 @@ def sources(tmp_path):
 @pytest.fixture
 def internet(tmp_path, monkeypatch, no_proxy):
     """Upstream's servers on loopback, without waiting between attempts."""
-    monkeypatch.setattr("sloth.artifacts.provisioning.Http", partial(Http, pause=0))
-    monkeypatch.setattr("sloth.artifacts.newest_release._answers", {})
+    monkeypatch.setattr("sloth.artifacts.download_or_build_all.Http", partial(Http, pause=0))
+    monkeypatch.setattr("sloth.artifacts.find_newest_patch_release._answers", {})
     with serving(Internet(), tmp_path / "internet") as served:
         for name, value in served.env.items():
             monkeypatch.setenv(name, value)

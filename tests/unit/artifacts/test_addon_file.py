@@ -8,14 +8,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts import oci_archive
-from sloth.artifacts.addon_file import fetch_file
+from sloth.artifacts import write_oci_archive
+from sloth.artifacts.download_addon_manifests import fetch_file
+from sloth.artifacts.download_or_build_all import ensure_artifacts
 from sloth.artifacts.http_download import Http
 from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.errors import MachinesError, StateError
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 from tests.ports import free_port
 from tests.unit.artifacts.web import reply
 
@@ -97,7 +97,7 @@ def test_chart_comes_from_a_registry(web, fetch):
         for kind, data in blobs.items()
     )
     web.routes = {f"/v2/a/shop/blobs/sha256:{sha256(data)}": data for data in blobs.values()}
-    web.routes["/v2/a/shop/manifests/v1.2.0"] = oci_archive.encode_canonical_json(
+    web.routes["/v2/a/shop/manifests/v1.2.0"] = write_oci_archive.encode_canonical_json(
         {"schemaVersion": 2, "config": config, "layers": layers}
     )
     url, plain = f"{web.url.replace('http', 'oci')}/a/shop:{{version}}", Http(schemes=frozenset({"http"}))

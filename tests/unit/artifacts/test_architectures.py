@@ -7,19 +7,19 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
+from sloth.artifacts.download_or_build_all import ensure_artifacts, ensure_for_architectures, keep_pinned_version
+from sloth.artifacts.download_upstream_releases import Upstream
 from sloth.artifacts.http_download import Http
 from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.provisioning import ensure_artifacts, ensure_for_architectures, keep_pinned_version
 from sloth.artifacts.registry_pull import pull_image_archive
-from sloth.artifacts.upstream import Upstream
 from sloth.errors import ConfigError, MachinesError
 from sloth.pulumi import cli_binary, plugins
-from sloth.runtime.architectures import refuse_mixed_image_tags
+from sloth.runtime.detect_cpu_architectures import refuse_mixed_image_tags
 from tests.unit.artifacts.test_ensure import IMAGE, NEEDS, TOOL
 
-COVERS = ("sloth/runtime/architectures.py",)
+COVERS = ("sloth/runtime/detect_cpu_architectures.py",)
 
 
 @pytest.fixture
@@ -67,8 +67,8 @@ def test_images_with_different_tags_are_refused():
 
 def test_a_tag_with_only_another_platform_is_refused(web, tmp_path):
     data = b'{"architecture": "amd64"}'
-    digest = f"sha256:{oci_archive.bytes_blob(oci_archive.CONFIG, data).sha256}"
-    config = {"mediaType": oci_archive.CONFIG, "digest": digest, "size": len(data)}
+    digest = f"sha256:{write_oci_archive.bytes_blob(write_oci_archive.CONFIG, data).sha256}"
+    config = {"mediaType": write_oci_archive.CONFIG, "digest": digest, "size": len(data)}
     web.routes = {"/v2/a/manifests/1": json.dumps({"config": config, "layers": []}).encode(), f"/v2/a/blobs/{digest}": data}
     ref, http = f"{web.url.removeprefix('http://')}/a:1", Http(schemes=frozenset({"http"}))
     pull_image_archive(ref, tmp_path / "a.tar", http=http, arch="amd64")

@@ -8,15 +8,15 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.contracts.artifact_delivery import FOLDER, deliver, delivery_error
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.step import Do, Upload
+from sloth.contracts.artifact_install_steps import FOLDER, deliver, delivery_error
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.node_step_types import Do, Upload
 from sloth.operations.mirror.serve import serve
 
 COVERS = (
-    "sloth/contracts/artifact_delivery.py",
-    "sloth/runtime/artifacts.py",
-    "sloth/model/artifact.py",
+    "sloth/contracts/artifact_install_steps.py",
+    "sloth/runtime/fetch_node_artifacts.py",
+    "sloth/model/node_binary_and_image_types.py",
     "sloth/operations/mirror/serve.py",
 )
 

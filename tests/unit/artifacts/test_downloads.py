@@ -10,10 +10,10 @@ from sloth.artifacts.lock_file import lock_digest
 from sloth.config.load import load
 from sloth.errors import ConfigError, MachinesError, SlothError, StateError, UsageError
 from sloth.pulumi.install import install_pulumi_cli
-from sloth.runtime.artifacts import fetch_artifacts, find_known_artifacts, with_default_addons
+from sloth.runtime.fetch_node_artifacts import fetch_artifacts, find_known_artifacts, with_default_addons
 from tests.internet import HUB, HUB_BLOBS, MIRROR, basic
 
-COVERS = ("sloth/runtime/artifacts.py", "sloth/pulumi/install.py")
+COVERS = ("sloth/runtime/fetch_node_artifacts.py", "sloth/pulumi/install.py")
 
 
 class Project:

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts import provisioning as module
-from sloth.artifacts.external_mirror import ExternalMirror
+from sloth.artifacts import download_or_build_all as module
+from sloth.artifacts.describe_pinned_artifacts import find_pinned_artifacts
+from sloth.artifacts.download_or_build_all import ensure_artifacts
+from sloth.artifacts.fetch_from_external_mirror import ExternalMirror
 from sloth.artifacts.http_download import Http
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.lock_file import Lock
-from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.pinned import find_pinned_artifacts
-from sloth.artifacts.provisioning import ensure_artifacts
 from sloth.errors import ConfigError, MachinesError, StateError
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 from sloth.operations.mirror.serve import serve
 from tests.unit.artifacts.web import running
 

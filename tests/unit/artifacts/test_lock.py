@@ -6,11 +6,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.artifacts.index_format import Entry, dump_index, parse_index, to_index_entry
+from sloth.artifacts.artifact_list_json_format import Entry, dump_index, parse_index, to_index_entry
 from sloth.artifacts.lock_file import Lock, find_pinned_origin, lock_digest, read_lock, share_pin
 from sloth.artifacts.mirror_layout import Variant
 from sloth.errors import StateError
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 
 NEED = Need(name="etcd", version="3.6.8-0", kind="image", ref="r.example/etcd:{version}", source_version="v3.7.3")
 UP, SOURCE = Variant(need=NEED, origin="upstream"), Variant(need=NEED, origin="source")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.mirror_layout import Variant
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 
 NEED = Need(name="tool", version="v1.2.3+k3s1", kind="binary", path="/usr/local/bin/tool")
 

@@ -7,15 +7,19 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.pinned import find_pinned_artifacts
-from sloth.artifacts.provisioning import ensure_artifacts, find_local_artifacts
+from sloth.artifacts.describe_pinned_artifacts import find_pinned_artifacts
+from sloth.artifacts.download_or_build_all import ensure_artifacts, find_local_artifacts
 from sloth.errors import MachinesError, StateError
 from sloth.operations.mirror.serve import serve
-from sloth.runtime import artifacts
+from sloth.runtime import fetch_node_artifacts
 from tests.unit.artifacts.test_ensure import NEEDS
 from tests.unit.artifacts.test_node_download import Cluster
 
-COVERS = ("sloth/artifacts/external_mirror.py", "sloth/artifacts/provisioning.py", "sloth/runtime/artifacts.py")
+COVERS = (
+    "sloth/artifacts/fetch_from_external_mirror.py",
+    "sloth/artifacts/download_or_build_all.py",
+    "sloth/runtime/fetch_node_artifacts.py",
+)
 
 
 class Site(Cluster):
@@ -26,7 +30,7 @@ class Site(Cluster):
         self.web, self.mirror = web, folder / "mirror"
 
     def create_mirror(self, **more):
-        found = artifacts.fetch_artifacts(self.load(), self.listen, directory=self.mirror, **more)
+        found = fetch_node_artifacts.fetch_artifacts(self.load(), self.listen, directory=self.mirror, **more)
         publish(self.mirror, self.web)
         shutil.rmtree(self.folder / "cache")
         return found
@@ -102,7 +106,10 @@ def test_a_folder_is_copied_for_uploads(site):
 def test_a_mirror_spares_the_files_only_if_it_is_the_source_and_no_provider_reads_them(site, provider, source, expected):
     spec = site.load(artifacts={"mirror": site.web.url}).spec
     pools = tuple(replace(pool, provider=provider) for pool in spec.pools)
-    assert artifacts.choose_node_source(replace(spec, pools=pools, artifacts=replace(spec.artifacts, source=source))) == expected
+    assert (
+        fetch_node_artifacts.choose_node_source(replace(spec, pools=pools, artifacts=replace(spec.artifacts, source=source)))
+        == expected
+    )
 
 
 @pytest.mark.parametrize("takes_ranges", [True, False])

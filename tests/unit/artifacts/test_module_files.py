@@ -8,10 +8,10 @@ from sloth import registry
 from sloth.addon_manager.definition import load_addon
 from sloth.artifacts.blob_store import Store
 from sloth.artifacts.build_from_source.go_builder import GoBuilder
+from sloth.artifacts.download_or_build_all import ensure_artifacts
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.provisioning import ensure_artifacts
-from sloth.model.artifact import Need
-from sloth.versions.data import version_data
+from sloth.model.node_binary_and_image_types import Need
+from sloth.versions.load_release_data import version_data
 from tests.runner.suites import ROOT
 
 COVERS = ("addons/source", "distributions/kubeadm/source")

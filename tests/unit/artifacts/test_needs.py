@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.artifacts.build_from_source.module_file import list_module_files
+from sloth.artifacts.build_from_source.list_go_mod_files import list_module_files
 from sloth.artifacts.mirror_layout import Variant
 from sloth.artifacts.registry_pull import parse_image_reference
-from sloth.versions.data import version_data
+from sloth.versions.load_release_data import version_data
 
 ROOT = Path(__file__).resolve().parents[3]
 NAMES = [name for name in registry.names("distributions") if (ROOT / "distributions" / name / "source").is_dir()]

@@ -5,17 +5,17 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.addon_manager.selection import chosen, list_untainted_images
-from sloth.contracts.artifact_delivery import deliver
+from sloth.addon_manager.select_and_order_addons import chosen, list_untainted_images
+from sloth.contracts.artifact_install_steps import deliver
 from sloth.errors import StepError
-from sloth.k3s_family.node_state import compute_start_timeout
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.facts import Facts
+from sloth.k3s_family.node_membership_steps import compute_start_timeout
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Result, Upload
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.step import Result, Upload
 from sloth.phases.completion_marker import digest_steps
 from sloth.phases.hosts.disk_space import build_disk_space_query, estimate_missing_artifact_size, require_disk_space
-from sloth.phases.prepare import build_prepare_scripts, mark_prepared
+from sloth.phases.prepare_hosts_for_kubernetes import build_prepare_scripts, mark_prepared
 from tests.unit.distributions.kubeadm import clusters as kubeadm
 from tests.unit.k3s_family import clusters as k3s_family
 

@@ -10,16 +10,16 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts.http_download import Http
-from sloth.artifacts.oci_archive import read_archive_digest
+from sloth.artifacts.write_oci_archive import read_archive_digest
 from sloth.config.load import load
-from sloth.contracts.artifact_delivery import FOLDER, deliver
+from sloth.contracts.artifact_install_steps import FOLDER, deliver
 from sloth.engine import shell
 from sloth.engine.operation_log import NullOperationLog
 from sloth.engine.script_runner import run_script
 from sloth.errors import MachinesError, StateError, StepError
 from sloth.model.node import Login
-from sloth.model.step import Result, Upload, script_from_steps
-from sloth.runtime import artifacts
+from sloth.model.node_step_types import Result, Upload, script_from_steps
+from sloth.runtime import fetch_node_artifacts
 from sloth.ssh.upload import is_upload_needed, render_receive_script, to_batch_step
 from tests.internet import HUB, HUB_AUTH, HUB_BLOBS, MIRROR, basic
 
@@ -71,11 +71,13 @@ class Cluster:
         network = {"proxy": {"url": self.internet.env["https_proxy"]}} if online else {}
         spec = {"pools": pools, "network": network, **fields}
         (self.folder / "sloth.yaml").write_text(json.dumps({"metadata": {"name": "shop"}, "spec": spec}))
-        return artifacts.with_default_addons(load([self.folder / "sloth.yaml"]), None)
+        return fetch_node_artifacts.with_default_addons(load([self.folder / "sloth.yaml"]), None)
 
     def deliver(self, loaded=None, *, fetching=True):
         loaded = loaded or self.load()
-        return artifacts.prepare_delivery(loaded, artifacts.choose_cluster_version(loaded.spec), self.listen, fetching=fetching)
+        return fetch_node_artifacts.prepare_delivery(
+            loaded, fetch_node_artifacts.choose_cluster_version(loaded.spec), self.listen, fetching=fetching
+        )
 
     def listen(self, event):
         self.notes += [event.title] if event.kind == "note" else []
@@ -89,7 +91,9 @@ class Cluster:
         delivery = self.deliver(loaded)
         by_name = {each.name: each for each in delivery.artifacts}
         wanted = [replace(by_name[name], kind="binary", path=f"{node.root}/a folder/{name}") for name in names]
-        session = artifacts.with_node_downloads(node, loaded.spec, self.listen).open(Login(node="c-a", address="192.0.2.1"))
+        session = fetch_node_artifacts.with_node_downloads(node, loaded.spec, self.listen).open(
+            Login(node="c-a", address="192.0.2.1")
+        )
         self.internet.requests.clear()
         events = []
         steps = [step for each in wanted for step in deliver(each, delivery)]
@@ -168,7 +172,7 @@ def test_a_node_without_internet_is_probed_once_and_gets_only_what_it_lacks(clus
 
 @pytest.mark.parametrize("status", [403, 404, 429, 503])
 def test_a_registry_that_refuses_the_node_leads_to_an_upload(cluster, internet, status):
-    artifacts.fetch_artifacts(cluster.load(), cluster.listen)
+    fetch_node_artifacts.fetch_artifacts(cluster.load(), cluster.listen)
     internet.refusals[f"{HUB}/v2/library"] = status, {"Retry-After": "21600"}
     node = cluster.new_node()
     cluster.install(node, ["busybox", "pause"])
@@ -178,7 +182,7 @@ def test_a_registry_that_refuses_the_node_leads_to_an_upload(cluster, internet, 
 
 
 def test_a_rate_limited_registry_is_not_asked_for_the_next_image(cluster, internet):
-    artifacts.fetch_artifacts(cluster.load(), cluster.listen)
+    fetch_node_artifacts.fetch_artifacts(cluster.load(), cluster.listen)
     internet.refusals["registry.k8s.io/v2/pause"] = 429
     node = cluster.new_node()
     cluster.install(node, ["pause", "coredns"])
@@ -252,7 +256,7 @@ def test_mirror_create_gets_everything_and_leaves_the_pins(cluster, internet):
     first = cluster.deliver()
     lock = cluster.lock.read_text()
     internet.pushes["pause"] = 1
-    found = artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=cluster.folder / "mirror")
+    found = fetch_node_artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=cluster.folder / "mirror")
     assert all((cluster.folder / "mirror" / each.file).stat().st_size == each.size for each in found)
     assert [each.digest for each in found if each.kind != "file"] == [each.digest for each in first.artifacts]
     assert cluster.lock.read_text() == lock
@@ -263,12 +267,12 @@ def test_a_mirror_is_held_to_pins_by_manifest(cluster, internet):
     cluster.deliver()
     lock, mirror = cluster.lock.read_text(), cluster.folder / "mirror"
     from_mirror = partial(cluster.load, artifacts={"mirror": str(mirror)})
-    artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=mirror)
+    fetch_node_artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=mirror)
     shutil.rmtree(cluster.folder / "cache")
     assert not cluster.deliver(from_mirror()).nodes_download
     assert cluster.lock.read_text() == lock
     internet.pushes["pause"] = 1
-    artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=mirror, update=["pause"])
+    fetch_node_artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=mirror, update=["pause"])
     cluster.lock.write_text(lock)
     shutil.rmtree(cluster.folder / "cache")
     with pytest.raises(StateError, match=r"pause \S+ differs from the pin"):
@@ -277,7 +281,7 @@ def test_a_mirror_is_held_to_pins_by_manifest(cluster, internet):
 
 def test_a_lock_with_digests_of_archives_needs_no_download_here(cluster, internet):
     """Released versions wrote such locks, and so does `mirror create`."""
-    complete = artifacts.fetch_artifacts(cluster.load(), cluster.listen)
+    complete = fetch_node_artifacts.fetch_artifacts(cluster.load(), cluster.listen)
     shutil.rmtree(cluster.folder / "cache")
     internet.requests.clear()
     assert cluster.deliver().artifacts == tuple(each for each in complete if each.kind != "file")

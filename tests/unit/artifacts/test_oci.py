@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 
 
 @pytest.fixture
@@ -22,7 +22,9 @@ def read(archive):
 
 def make(tmp_path, program, name="image.tar", **more):
     target = tmp_path / name
-    oci_archive.write_image(target, "registry.example/a/b:v1", {"/usr/local/bin/program": program}, entrypoint=["/x"], **more)
+    write_oci_archive.write_image(
+        target, "registry.example/a/b:v1", {"/usr/local/bin/program": program}, entrypoint=["/x"], **more
+    )
     return target
 
 
@@ -34,7 +36,7 @@ def test_every_blob_is_what_it_is_named_after_and_is_pointed_at(tmp_path, progra
         assert name == f"blobs/sha256/{hashlib.sha256(data).hexdigest()}"
     index = json.loads(parts["index.json"])
     manifest = json.loads(parts[blob_of(index["manifests"][0])])
-    assert manifest["mediaType"] == oci_archive.MANIFEST
+    assert manifest["mediaType"] == write_oci_archive.MANIFEST
     for descriptor in (manifest["config"], *manifest["layers"], index["manifests"][0]):
         assert len(parts[blob_of(descriptor)]) == descriptor["size"]
     config = json.loads(parts[blob_of(manifest["config"])])
@@ -79,7 +81,7 @@ def test_same_input_same_bytes(tmp_path, program):
 
 def test_base_layers_come_first(tmp_path, program):
     base = tmp_path / "base.tar"
-    oci_archive.write_layer(base, {"base": program})
+    write_oci_archive.write_layer(base, {"base": program})
     parts = read(make(tmp_path, program, base=[base]))
     layers = json.loads(parts["manifest.json"])[0]["Layers"]
     assert layers[0] == f"blobs/sha256/{hashlib.sha256(base.read_bytes()).hexdigest()}"
@@ -89,8 +91,8 @@ def test_base_layers_come_first(tmp_path, program):
 def test_nothing_is_left_of_an_archive_that_could_not_be_written(tmp_path, program):
     before = sorted(tmp_path.iterdir())
     with pytest.raises(FileNotFoundError):
-        oci_archive.write_image(tmp_path / "image.tar", "a.b/c:1", {"x": tmp_path / "absent"}, entrypoint=["/x"])
-    with pytest.raises(ZeroDivisionError), oci_archive.open_replacement(tmp_path / "x") as stream:
+        write_oci_archive.write_image(tmp_path / "image.tar", "a.b/c:1", {"x": tmp_path / "absent"}, entrypoint=["/x"])
+    with pytest.raises(ZeroDivisionError), write_oci_archive.open_replacement(tmp_path / "x") as stream:
         stream.write(b"half")
         _ = 1 / 0
     assert sorted(tmp_path.iterdir()) == before
@@ -119,8 +121,8 @@ ARCHIVE_CHANGES = {
 @pytest.mark.parametrize("change", ARCHIVE_CHANGES)
 def test_only_the_unchanged_archive_counts_as_that_of_its_digest(tmp_path, program, change):
     archive, ref = make(tmp_path, program), "registry.example/a/b:v1"
-    parts, digest = read(archive), oci_archive.read_archive_digest(archive)
+    parts, digest = read(archive), write_oci_archive.read_archive_digest(archive)
     repack(archive, parts)
-    assert oci_archive.is_archive_of_manifest(archive, ref, digest, tmp_path)
+    assert write_oci_archive.is_archive_of_manifest(archive, ref, digest, tmp_path)
     repack(archive, ARCHIVE_CHANGES[change](parts, json.loads(parts["manifest.json"])[0]["Layers"][0]))
-    assert not oci_archive.is_archive_of_manifest(archive, ref, digest, tmp_path)
+    assert not write_oci_archive.is_archive_of_manifest(archive, ref, digest, tmp_path)

@@ -6,22 +6,26 @@ from dataclasses import replace
 import pytest
 
 from sloth.addon_manager.definition import catalogue, load_addon
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.addon_manager.spec_warnings import list_addon_warnings
-from sloth.artifacts import newest_release
+from sloth.artifacts import find_newest_patch_release
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.model.versions import RUNTIMES, format_minor_version
-from sloth.runtime.artifacts import prepare_delivery
-from sloth.runtime.components import choose_components
+from sloth.model.kubernetes_version_rules import RUNTIMES, format_minor_version
+from sloth.runtime.choose_component_versions import choose_components
+from sloth.runtime.fetch_node_artifacts import prepare_delivery
+from sloth.runtime.find_containerd_runc_patches import find_runtime_patches, with_runtime_patches
+from sloth.runtime.find_newest_kubernetes_patch import explain_unknown_patches
 from sloth.runtime.kubernetes_version import untested_warnings
-from sloth.runtime.latest_versions import explain_unknown_patches
-from sloth.runtime.runtime_patches import find_runtime_patches, with_runtime_patches
 from tests.unit.artifacts.test_version_choice import running, site  # noqa: F401  a fixture
 from tests.version_data import NEWEST, OWN
 
-COVERS = ("sloth/runtime/runtime_patches.py", "sloth/runtime/components.py", "sloth/runtime/latest_versions.py")
+COVERS = (
+    "sloth/runtime/find_containerd_runc_patches.py",
+    "sloth/runtime/choose_component_versions.py",
+    "sloth/runtime/find_newest_kubernetes_patch.py",
+)
 
 LISTED = OWN.releases["kubeadm"][NEWEST]
 
@@ -82,7 +86,7 @@ def test_upgrade_takes_the_newest_released_patch_and_pins_it(shop, monkeypatch):
         f"{base}/git/matching-refs/tags/{patch_of(wanted, '')}": json.dumps([{"ref": f"refs/tags/{tag}"} for tag in tags]),
         f"{base}/releases/tags/{wanted}": json.dumps({"prerelease": False, "assets": [{"name": "a.tar.gz"}]}),
     }
-    monkeypatch.setattr(newest_release, "_read_with_deadline", lambda url, _: pages.get(url, ""))
+    monkeypatch.setattr(find_newest_patch_release, "_read_with_deadline", lambda url, _: pages.get(url, ""))
     assert find_runtime_patches(shop.load({"source": "build"}), NEWEST, record) == {}
     loaded = shop.load({"source": "upstream"})
     assert find_runtime_patches(loaded, NEWEST, replace(record, upgrade={"to": NEWEST})) == {}
@@ -112,7 +116,7 @@ def test_each_default_component_with_a_table_has_an_end_of_support():
 
 @pytest.mark.parametrize("answers", [False, True])
 def test_silent_source_is_not_up_to_date(shop, monkeypatch, tmp_path, answers):
-    monkeypatch.setattr(newest_release, "_read_cached", lambda *_: NEWEST if answers else "")
+    monkeypatch.setattr(find_newest_patch_release, "_read_cached", lambda *_: NEWEST if answers else "")
     mirror = shop.mirror(("runc", LISTED["runc"])) if answers else {"mirror": str(tmp_path / "absent")}
     for artifacts in ({"source": "upstream"}, mirror):
         assert bool(explain_unknown_patches(shop.load(artifacts), format_minor_version(NEWEST))) != answers

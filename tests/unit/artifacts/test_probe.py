@@ -4,7 +4,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from sloth.artifacts.server_reachability import can_connect, detect_outage
+from sloth.artifacts.detect_release_server_outage import can_connect, detect_outage
 from sloth.errors import MachinesError
 from tests.unit.artifacts.web import reply, running
 

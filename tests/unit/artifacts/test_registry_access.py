@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts.http_download import Http, Refused
-from sloth.artifacts.registry_access import Registries
+from sloth.artifacts.registry_mirrors_and_auth import Registries
 from sloth.artifacts.registry_pull import pull_image_archive
 from sloth.model.secret import Reference, Secret, mask
 from sloth.model.spec import RegistryLogin

@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from sloth.artifacts.http_download import Http
-from sloth.net.requests import InsecureUrl, ProtocolError, Rules, StatusError, open_url, read_url
+from sloth.net.http_client import InsecureUrl, ProtocolError, Rules, StatusError, open_url, read_url
 
 COVERS = ("sloth/net",)
 
@@ -156,7 +156,7 @@ def test_a_signed_url_is_not_logged(serve, caplog):
 
 
 def test_the_library_is_not_loaded_before_a_request():
-    code = "import sys, sloth.artifacts.http_download, sloth.kube.oidc; assert 'httpx2' not in sys.modules"
+    code = "import sys, sloth.artifacts.http_download, sloth.kube.request_oidc_tokens; assert 'httpx2' not in sys.modules"
     subprocess.run([sys.executable, "-c", code], check=True)
 
 

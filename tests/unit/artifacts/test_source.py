@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from sloth.artifacts.blob_store import Store
 from sloth.artifacts.build_from_source import debian_layer, go_builder
 from sloth.artifacts.build_from_source.go_builder import GoBuilder
 from sloth.artifacts.build_progress import BuildProgress
 from sloth.artifacts.disk_full import explain_full_disk
 from sloth.errors import MachinesError
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 from tests.tools import require
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -114,7 +114,9 @@ def test_an_image_carries_the_version_it_was_built_from(builder, go):
 
 def test_an_image_can_consist_of_packages_alone(builder, monkeypatch):
     monkeypatch.setattr(
-        debian_layer, "write_layer", lambda target, packages, *, arch: oci_archive.write_layer(target, {"sh": Path(__file__)})
+        debian_layer,
+        "write_layer",
+        lambda target, packages, *, arch: write_oci_archive.write_layer(target, {"sh": Path(__file__)}),
     )
     need = Need(name="busybox", version="1.37.0", kind="image", ref="x.org/busybox:{version}", packages=("busybox-static",))
     [(artifact, blob)] = builder.build([need])
@@ -129,7 +131,7 @@ def test_an_image_over_packages_of_debian_is_made_of_them_once(builder, go, even
 
     def write_layer(target, packages, *, arch):
         made.append((list(packages), arch))
-        oci_archive.write_layer(target, {"usr/sbin/nft": Path(__file__)})
+        write_oci_archive.write_layer(target, {"usr/sbin/nft": Path(__file__)})
 
     monkeypatch.setattr(debian_layer, "write_layer", write_layer)
     need = replace(SERVER, packages=("nftables",))
@@ -277,7 +279,7 @@ def test_the_first_word_is_how_long_it_takes_and_why(builder, go, events, source
 
 
 def test_what_go_has_compiled_before_a_kill_is_not_expected_again(builder, go, events, monkeypatch):
-    monkeypatch.setattr("sloth.artifacts.build_from_source.go_build._SECONDS_PER_BYTE", 1.0)
+    monkeypatch.setattr("sloth.artifacts.build_from_source.run_one_go_build._SECONDS_PER_BYTE", 1.0)
     totals = []
     for stale in (["fmt", "os", A.package], [A.package]):
         go.set(stale=stale)

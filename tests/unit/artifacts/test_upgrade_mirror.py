@@ -6,12 +6,12 @@ import pytest
 
 from sloth.artifacts.lock_file import read_lock
 from sloth.config.load import load
-from sloth.etcd.versions import get_delivered_etcd_version
-from sloth.model.options import Options
-from sloth.model.record import NodeRecord, Record
+from sloth.etcd.upgrade_path_rules import get_delivered_etcd_version
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.operations.mirror import actions
 from sloth.operations.upgrade.etcd_plan import plan_etcd
-from sloth.runtime.artifacts import prepare_delivery, with_default_addons
+from sloth.runtime.fetch_node_artifacts import prepare_delivery, with_default_addons
 from sloth.state.record_json import dump_record, parse_record
 from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld
 

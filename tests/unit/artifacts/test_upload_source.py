@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from sloth.config.load import load
-from sloth.contracts.artifact_delivery import deliver
-from sloth.runtime import artifacts
+from sloth.contracts.artifact_install_steps import deliver
+from sloth.runtime import fetch_node_artifacts
 from tests.unit.upgrade.etcd_world import NEW
 
 
@@ -19,8 +19,8 @@ def test_another_build_at_the_mirrors_path_is_not_sent(tmp_path, monkeypatch):
     spec = {"pools": pools, "kubernetes": {"version": NEW[1:]}, "artifacts": {"source": "upstream"}}
     path = tmp_path / "sloth.yaml"
     path.write_text(json.dumps({"metadata": {"name": "shop"}, "spec": spec}))
-    delivery = artifacts.prepare_delivery(
-        artifacts.with_default_addons(load([path]), None), NEW, lambda event: None, fetching=True
+    delivery = fetch_node_artifacts.prepare_delivery(
+        fetch_node_artifacts.with_default_addons(load([path]), None), NEW, lambda event: None, fetching=True
     )
     assert {artifact.kind for artifact in delivery.artifacts} == {"binary", "image"}
     for artifact in delivery.artifacts:

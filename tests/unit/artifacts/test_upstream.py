@@ -6,11 +6,11 @@ import tarfile
 
 import pytest
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
+from sloth.artifacts.download_upstream_releases import Upstream, parse_published_checksum
 from sloth.artifacts.registry_pull import fetch_digest, parse_image_reference, pull_image_archive, pull_to_directory
-from sloth.artifacts.upstream import Upstream, parse_published_checksum
 from sloth.errors import MachinesError
-from sloth.model.artifact import Need
+from sloth.model.node_binary_and_image_types import Need
 from tests.unit.artifacts.web import redirect, reply, running
 
 
@@ -204,17 +204,20 @@ class Registry:
         self.web, self.token = web, token
         self.layer = gzip.compress(b"layer", mtime=0)
         self.config = b'{"os":"linux"}'
-        self.manifest = oci_archive.encode_canonical_json(
+        self.manifest = write_oci_archive.encode_canonical_json(
             {
                 "schemaVersion": 2,
-                "mediaType": oci_archive.MANIFEST,
-                "config": self.descriptor(self.config, oci_archive.CONFIG),
-                "layers": [self.descriptor(self.layer, oci_archive.LAYER + "+gzip")],
+                "mediaType": write_oci_archive.MANIFEST,
+                "config": self.descriptor(self.config, write_oci_archive.CONFIG),
+                "layers": [self.descriptor(self.layer, write_oci_archive.LAYER + "+gzip")],
             }
         )
-        other = {**self.descriptor(b"arm", oci_archive.MANIFEST), "platform": {"os": "linux", "architecture": "arm64"}}
-        ours = {**self.descriptor(self.manifest, oci_archive.MANIFEST), "platform": {"os": "linux", "architecture": "amd64"}}
-        self.index = oci_archive.encode_canonical_json({"schemaVersion": 2, "manifests": [other, ours]})
+        other = {**self.descriptor(b"arm", write_oci_archive.MANIFEST), "platform": {"os": "linux", "architecture": "arm64"}}
+        ours = {
+            **self.descriptor(self.manifest, write_oci_archive.MANIFEST),
+            "platform": {"os": "linux", "architecture": "amd64"},
+        }
+        self.index = write_oci_archive.encode_canonical_json({"schemaVersion": 2, "manifests": [other, ours]})
         self.put("/v2/a/b/manifests/v1", self.index if index else self.manifest)
         self.put(f"/v2/a/b/manifests/sha256:{sha(self.manifest)}", self.manifest)
         self.put(f"/v2/a/b/blobs/sha256:{sha(self.config)}", self.config)
@@ -262,8 +265,11 @@ def test_progress_counts_the_image_and_not_its_layers(web, plain_http, store, ev
     layers = [f"layer {number}".encode() for number in range(12)]
     for layer in layers:
         registry.put(f"/v2/a/b/blobs/sha256:{sha(layer)}", layer)
-    manifest = {**json.loads(registry.manifest), "layers": [registry.descriptor(layer, oci_archive.LAYER) for layer in layers]}
-    registry.put("/v2/a/b/manifests/v1", oci_archive.encode_canonical_json(manifest))
+    manifest = {
+        **json.loads(registry.manifest),
+        "layers": [registry.descriptor(layer, write_oci_archive.LAYER) for layer in layers],
+    }
+    registry.put("/v2/a/b/manifests/v1", write_oci_archive.encode_canonical_json(manifest))
     Upstream(store, events.append, http=plain_http).fetch([Need(name="b", version="v1", kind="image", ref=registry.ref)])
     size = len(registry.config) + sum(map(len, layers))
     assert [(event.done, event.total) for event in events] == [(len(registry.config), size), (size, size)]
@@ -308,10 +314,10 @@ def test_an_artifact_with_files_is_unpacked_and_nothing_outside_of_the_folder(we
             tar.addfile(entry, io.BytesIO(b"x"))
         layer = data.getvalue()
         kind = "application/vnd.cncf.flux.content.v1.tar+gzip"  # fluxcd.io/flux/cheatsheets/oci-artifacts
-        manifest = oci_archive.encode_canonical_json(
+        manifest = write_oci_archive.encode_canonical_json(
             {
                 "schemaVersion": 2,
-                "mediaType": oci_archive.MANIFEST,
+                "mediaType": write_oci_archive.MANIFEST,
                 "layers": [registry.descriptor(layer, kind)],
                 "config": registry.descriptor(registry.config, "application/vnd.cncf.flux.config.v1+json"),
             }
@@ -344,7 +350,7 @@ def test_two_pulls_give_the_same_archive(web, tmp_path, plain_http):
         ("manifests/v1", b"<html>"),
         ("manifests/v1", b"[]"),
         ("manifests/v1", b'{"mediaType": "text/plain"}'),
-        ("manifests/v1", b'{"manifests": 0, "mediaType": "%s"}' % oci_archive.MANIFEST.encode()),
+        ("manifests/v1", b'{"manifests": 0, "mediaType": "%s"}' % write_oci_archive.MANIFEST.encode()),
         ("manifests/v1", b'{"config": {"digest": "md5:1", "size": 1}, "layers": []}'),
     ],
 )

@@ -8,29 +8,29 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.artifacts import newest_release
-from sloth.cluster.command_requirements import PLAN, UP
+from sloth.artifacts import find_newest_patch_release
+from sloth.cluster.up_and_plan_requirements import PLAN, UP
 from sloth.config.load import load
 from sloth.errors import ConfigError, SlothError
-from sloth.model.options import Options
-from sloth.model.record import NodeRecord, Record
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.operations.mirror.actions import create_mirror
-from sloth.runtime import components
-from sloth.runtime.artifacts import prepare_deliveries, prepare_delivery
-from sloth.runtime.components import choose_components, choose_restore_components, list_distribution_needs
+from sloth.runtime import choose_component_versions
+from sloth.runtime.choose_component_versions import choose_components, choose_restore_components, list_distribution_needs
+from sloth.runtime.fetch_node_artifacts import prepare_deliveries, prepare_delivery
+from sloth.runtime.find_newest_kubernetes_patch import available_versions, choose_restore_version, choose_version
 from sloth.runtime.kubernetes_version import with_current_minor
-from sloth.runtime.latest_versions import available_versions, choose_restore_version, choose_version
 from sloth.runtime.spec_preflight import with_offered_minor
 from sloth.state.record_json import dump_record, parse_record
-from sloth.versions import data
+from sloth.versions import load_release_data
 from tests.version_data import MINOR, NEWEST, NEXT, OWN, with_release
 
 COVERS = (
-    "sloth/runtime/components.py",
-    "sloth/runtime/latest_versions.py",
+    "sloth/runtime/choose_component_versions.py",
+    "sloth/runtime/find_newest_kubernetes_patch.py",
     "sloth/runtime/kubernetes_version.py",
-    "sloth/runtime/mirror_versions.py",
-    "sloth/runtime/artifacts.py",
+    "sloth/runtime/read_mirror_versions.py",
+    "sloth/runtime/fetch_node_artifacts.py",
     "sloth/operations/mirror/actions.py",
     "sloth/runtime/spec_preflight.py",
 )
@@ -54,7 +54,7 @@ class Site:
         self.said.append(event.title)
 
     def choose(self, record=None, **fields):
-        newest_release._answers.clear()
+        find_newest_patch_release._answers.clear()
         return choose_version(with_current_minor(self.load(**fields), record), record, self.emit)
 
     def mirror(self, *pins):
@@ -78,7 +78,7 @@ def running(version, **fields):
 @pytest.fixture
 def site(tmp_path, internet, monkeypatch):
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(tmp_path / "cache"))
-    monkeypatch.setattr(newest_release, "TIMEOUT", 60.0)  # on a busy machine
+    monkeypatch.setattr(find_newest_patch_release, "TIMEOUT", 60.0)  # on a busy machine
     internet.announced = [f"v{minor}.40{suffix}" for minor in (MINOR, "1.36") for suffix in SUFFIXES.values()]
     return Site(tmp_path)
 
@@ -103,7 +103,7 @@ def test_only_a_new_cluster_without_a_pin_gets_the_newest_patch(site, internet, 
 
 @pytest.mark.parametrize("body", ["", "<html>", f"v{NEXT}.0", f"{PATCH}-rc.1", f"{PATCH}/../x", '{"data": 1}', f"v{MINOR}.0"])
 def test_a_useless_answer_leaves_the_listed_patch(site, monkeypatch, body):
-    monkeypatch.setattr(newest_release, "_read_with_deadline", lambda *_: body)
+    monkeypatch.setattr(find_newest_patch_release, "_read_with_deadline", lambda *_: body)
     assert site.choose() == NEWEST
 
 
@@ -116,8 +116,8 @@ def test_without_upstream_the_patch_is_the_listed_or_cached_one(site, internet, 
     (site.folder / "cache/mirror").mkdir(parents=True)
     write_pins(site.folder / "cache/mirror/index.json", [("kubeadm", PATCH)])
     ended = threading.Event()
-    monkeypatch.setattr(newest_release, "TIMEOUT", 0.01)
-    monkeypatch.setattr(newest_release.Http, "read", lambda *_, **__: ended.wait())
+    monkeypatch.setattr(find_newest_patch_release, "TIMEOUT", 0.01)
+    monkeypatch.setattr(find_newest_patch_release.Http, "read", lambda *_, **__: ended.wait())
     assert site.choose() == PATCH
     ended.set()
 
@@ -160,7 +160,7 @@ def test_mirror_create_pins_the_patch_until_it_is_updated(site, internet):
     site.load()
     options = Options(files=(site.file,), state_dir=site.folder / "data")
     create_mirror(options, from_source=False, directory=None)
-    assert (site.folder / "cache/mirror/versions.toml").read_bytes() == data.BUNDLED.read_bytes()
+    assert (site.folder / "cache/mirror/versions.toml").read_bytes() == load_release_data.BUNDLED.read_bytes()
     internet.announced = [f"v{MINOR}.41"]
     assert site.choose() == PATCH
     create_mirror(options, from_source=False, directory=None, update=["kubeadm"])
@@ -172,11 +172,11 @@ def test_mirror_create_pins_the_patch_until_it_is_updated(site, internet):
     ("updated", "adopted"), [("2020-01-02", True), ("2020-01-01", False), ("2999-01-01", False), ("x", False)]
 )
 def test_a_mirrors_newer_data_only_adds(site, monkeypatch, updated, adopted):
-    monkeypatch.setattr(data, "_load_bundled_data", lambda: replace(OWN, updated=date(2020, 1, 1)))
+    monkeypatch.setattr(load_release_data, "_load_bundled_data", lambda: replace(OWN, updated=date(2020, 1, 1)))
     mirror = site.mirror()
     (site.folder / "mirror/versions.toml").write_text(with_release(f"v{NEXT}.1", updated).replace('pause = "3.', 'pause = "2.'))
     assert site.choose(artifacts=mirror) == NEWEST
-    now = data.version_data()
+    now = load_release_data.version_data()
     assert (f"v{NEXT}.1" in now.releases["kubeadm"]) == adopted
     assert (now.default_minor, now.releases["kubeadm"][NEWEST]) == (MINOR, OWN.releases["kubeadm"][NEWEST])
 
@@ -237,7 +237,7 @@ def test_older_data_never_lowers_the_cni_plugins(site, monkeypatch, name, suffix
     record = running(version)
     monkeypatch.setenv("SLOTH_VERSIONS", str(site.folder / "other.toml"))
     for offered, wanted in ((listed, listed), ("v1.0.0", listed), ("v1.100.0", "v1.100.0"), (listed, "v1.100.0")):
-        text = data.BUNDLED.read_text().replace(f'cni-plugins = "{listed}"', f'cni-plugins = "{offered}"')
+        text = load_release_data.BUNDLED.read_text().replace(f'cni-plugins = "{listed}"', f'cni-plugins = "{offered}"')
         (site.folder / "other.toml").write_text(text)
         record = record.with_components(version, choose_components(loaded, version, record))
         restored = record.with_components(version, choose_restore_components(loaded, version, record, "3.7.0", site.emit))
@@ -249,7 +249,7 @@ def test_older_data_never_lowers_the_cni_plugins(site, monkeypatch, name, suffix
 
 
 def test_older_data_leaves_a_released_cluster_as_its_record_implies(site, monkeypatch):
-    (site.folder / "older.toml").write_text(data.BUNDLED.read_text().replace('runc = "v1.', 'runc = "v0.'))
+    (site.folder / "older.toml").write_text(load_release_data.BUNDLED.read_text().replace('runc = "v1.', 'runc = "v0.'))
     monkeypatch.setenv("SLOTH_VERSIONS", str(site.folder / "older.toml"))
     patched = {"containerd": OWN.releases["kubeadm"]["v1.36.3"]["containerd"]}
     assert choose_components(site.load(), "v1.36.3", running("v1.36.3")) == OWN.unrecorded["kubeadm"]["1.36"] | patched
@@ -273,7 +273,7 @@ def test_new_machines_get_the_version_and_etcd_of_the_backup(site):
 @pytest.fixture
 def kubeadm(internet, monkeypatch):
     """Serves a script as kubeadm. The real one answers in tests/e2e/long/test_upstream.py."""
-    monkeypatch.setattr(components, "get_local_platform", lambda: ("linux", "amd64"))
+    monkeypatch.setattr(choose_component_versions, "get_local_platform", lambda: ("linux", "amd64"))
     return lambda script: internet.assets.update(kubeadm=f"#!/bin/sh\n{script}\n".encode())
 
 
@@ -310,7 +310,7 @@ def test_an_upgrade_to_a_newer_minor_keeps_the_named_components_when_it_resumes(
 @pytest.mark.parametrize("system", ["linux", "darwin"])
 def test_the_listed_etcd_stays_if_kubeadm_names_an_older_one_or_cannot_run(site, kubeadm, monkeypatch, system):
     kubeadm(IMAGES.format(etcd="3.5.0-0"))
-    monkeypatch.setattr(components, "get_local_platform", lambda: (system, "amd64"))
+    monkeypatch.setattr(choose_component_versions, "get_local_platform", lambda: (system, "amd64"))
     assert choose_components(site.load(), f"v{NEXT}.1", None, site.emit)["etcd"] == OWN.releases["kubeadm"][NEWEST]["etcd"]
     assert any("cannot name" in text for text in site.said) == (system == "darwin")
 

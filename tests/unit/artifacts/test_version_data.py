@@ -9,11 +9,11 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.errors import ConfigError
+from sloth.model.kubernetes_version_rules import format_minor_version, parse_version_numbers
 from sloth.model.spec import KubernetesSpec
-from sloth.model.versions import format_minor_version, parse_version_numbers
-from sloth.runtime.artifacts import source_dirs
-from sloth.runtime.spec import make_default_spec
-from sloth.versions.data import BUNDLED, version_data
+from sloth.runtime.fetch_node_artifacts import source_dirs
+from sloth.runtime.load_spec_and_state import make_default_spec
+from sloth.versions.load_release_data import BUNDLED, version_data
 from tests.version_data import MINOR, NEWEST, NEXT, OWN, with_release, without_newest_minor
 
 COVERS = ("sloth/versions",)

@@ -4,11 +4,11 @@ from contextlib import ExitStack
 
 import pytest
 
-from sloth.cluster.up_action import bring_up
-from sloth.engine.stop import Stop
-from sloth.operations.autoscaler import worker
-from sloth.operations.autoscaler.server import serve_grpc
-from sloth.operations.autoscaler.state_stores import Store
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
+from sloth.operations.autoscaler import background_scaling_loop
+from sloth.operations.autoscaler.grpc_server import serve_grpc
+from sloth.operations.autoscaler.read_cluster_state import Store
 from tests.cli.conftest import envelope, sloth, world  # noqa: F401  fixtures
 from tests.unit.autoscaler.standin import ADDON, StandIn, secret_of
 
@@ -40,7 +40,9 @@ class Scaled:
 
     def restart(self):
         self.stack.close()
-        self.worker = worker.Worker(self.make_store(), lambda event: self.said.append(event.title), Stop(worker.VERB))
+        self.worker = background_scaling_loop.Worker(
+            self.make_store(), lambda event: self.said.append(event.title), Stop(background_scaling_loop.VERB)
+        )
         self.duty = self.make_duty()
         self.port = self.stack.enter_context(serve_grpc(self.worker, "127.0.0.1:0", self.duty.refresh))
         self.caller = self.connect(secret_of(self.world.state.load()))
@@ -70,7 +72,7 @@ class Scaled:
 
 @pytest.fixture
 def scaled(world, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(worker, "RETRY", 0.0)
-    monkeypatch.setattr(worker, "SURVEY", 0.0)
+    monkeypatch.setattr(background_scaling_loop, "RETRY", 0.0)
+    monkeypatch.setattr(background_scaling_loop, "SURVEY", 0.0)
     with ExitStack() as stack:
         yield Scaled(world, stack)

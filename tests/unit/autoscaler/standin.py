@@ -10,11 +10,11 @@ import grpc
 import yaml
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.selection import SelectedAddon, build_cluster_facts
+from sloth.addon_manager.select_and_order_addons import SelectedAddon, build_cluster_facts
 from sloth.artifacts.mirror_layout import Variant
 from sloth.config.load import load_recorded_spec
-from sloth.model.artifact import Delivery
-from sloth.model.autoscaling import find_autoscaler_spec
+from sloth.model.autoscaler_server_placement import find_autoscaler_spec
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.spec import AddonSpec
 from sloth.operations.autoscaler.grpc_messages import METHODS, SERVICE, get_message_class
 from sloth.phases.addons.apply import get_digest_key

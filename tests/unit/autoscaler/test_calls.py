@@ -7,7 +7,7 @@ import pytest
 
 from sloth.errors import CredentialsError
 from sloth.model.secret import Secret
-from sloth.operations.autoscaler.env_file import read_variables
+from sloth.operations.autoscaler.read_env_file import read_variables
 from tests.unit.autoscaler.standin import secret_of
 
 

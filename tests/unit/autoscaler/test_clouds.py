@@ -5,14 +5,14 @@ from contextlib import ExitStack
 import pytest
 
 from sloth import registry
-from sloth.model.cloud import Catalogue, Found, Size
-from sloth.operations.autoscaler import worker
+from sloth.model.cloud_plugin_types import Catalogue, Found, Size
+from sloth.operations.autoscaler import background_scaling_loop
 from sloth.registry import provider
-from sloth.runtime import machines
+from sloth.runtime import create_provider_adapter
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.standin import ADDON
 
-COVERS = ("sloth/runtime/machines.py",)
+COVERS = ("sloth/runtime/create_provider_adapter.py",)
 
 SPEC = f"""apiVersion: sloth.dev/v1
 kind: Cluster
@@ -35,10 +35,10 @@ def clouds(world, monkeypatch):
     offer = Catalogue(locations=frozenset(), images={}, sizes={"cx23": Size(name="cx23", cpus=2, memory=4096)})
     world.machines.preflight = lambda new, *_: {name: {"size": "any", "location": "fsn1"} for name in new}
     monkeypatch.setattr(registry, "provider", provider)
-    monkeypatch.setattr(machines, "cloud_machines", lambda *_, **__: world.machines)
+    monkeypatch.setattr(create_provider_adapter, "cloud_machines", lambda *_, **__: world.machines)
     replaced = {"query_catalogue": lambda *_: offer, "ensure_pulumi_installed": lambda _: None, "SURVEY": 0.0, "RETRY": 0.0}
     for name, value in replaced.items():
-        monkeypatch.setattr(worker, name, value)
+        monkeypatch.setattr(background_scaling_loop, name, value)
     return world
 
 

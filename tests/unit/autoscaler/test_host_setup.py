@@ -6,14 +6,14 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.model.step import Ask, Put, Result
+from sloth.model.node_step_types import Ask, Put, Result
 from sloth.node_setup.custom.undo_log import ASK_NOTES
+from sloth.phases.apply_custom_host_setup import SetUpMembers
 from sloth.phases.completion_marker import FOLDER as STAMPS
-from sloth.phases.host_setup import SetUpMembers
-from sloth.phases.inspect import Inspect
+from sloth.phases.gather_node_facts import Inspect
 from tests.unit.commands.toy import ToyHost
 
-COVERS = ("sloth/phases/host_setup.py",)
+COVERS = ("sloth/phases/apply_custom_host_setup.py",)
 
 CONTENT = "only on the laptop\n"
 BOOT = {"name": "boot", "run": "true", "reboot": True}

@@ -9,18 +9,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.addon_manager import ingress
-from sloth.applications.migration import JobRunner
+from sloth.addon_manager import locate_ingress_controller
 from sloth.applications.render import render_cron_job
+from sloth.applications.run_migration_job import JobRunner
 from sloth.cluster.dry_run import dry_run_up
 from sloth.kube import Client
-from sloth.model.cloud import Found
+from sloth.model.cloud_plugin_types import Found
+from sloth.model.local_volume_types import Volume
 from sloth.model.spec import AddonSpec, AutoscaleSpec
-from sloth.model.volume import Volume
-from sloth.operations.autoscaler import phase_annotate
-from sloth.operations.autoscaler.phase_annotate import KEEP_REASON_ANNOTATION, SCALE_DOWN_DISABLED, annotate_nodes
+from sloth.operations.autoscaler import phase_annotate_no_scale_down
+from sloth.operations.autoscaler.phase_annotate_no_scale_down import KEEP_REASON_ANNOTATION, SCALE_DOWN_DISABLED, annotate_nodes
 from sloth.phases.volumes import guard
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 from sloth.testing.kube import FakeKube
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.standin import list_objects
@@ -30,11 +30,11 @@ from tests.unit.distributions.kubeadm.clusters import cluster
 
 COVERS = (
     "addons/autoscaler",
-    "sloth/applications/migration.py",
-    "sloth/addon_manager/ingress.py",
-    "sloth/addon_manager/site_address.py",
-    "sloth/cluster/change/dns_node_protection.py",
-    "sloth/phases/plan.py",
+    "sloth/applications/run_migration_job.py",
+    "sloth/addon_manager/locate_ingress_controller.py",
+    "sloth/addon_manager/choose_nodes_for_dns_records.py",
+    "sloth/cluster/change/keep_dns_target_node.py",
+    "sloth/phases/plan_node_changes.py",
 )
 
 
@@ -42,7 +42,7 @@ COVERS = (
 def reasons(monkeypatch):
     """What the last survey wanted to annotate."""
     seen = {}
-    monkeypatch.setattr(phase_annotate, "annotate_nodes", lambda reasons, *_: seen.update(reasons))
+    monkeypatch.setattr(phase_annotate_no_scale_down, "annotate_nodes", lambda reasons, *_: seen.update(reasons))
     return seen
 
 
@@ -108,7 +108,9 @@ def test_survey_finds_volumes_and_protections(clouds, reasons, monkeypatch):  # 
 def test_node_with_the_address_stays_and_no_new_node_takes_its_place(scaled, reasons, monkeypatch, capsys):
     scaled.scale({"work": 1})
     assert scaled.scale(remove=["work-1"]) == ["work-2"]
-    monkeypatch.setattr(ingress, "_list_dns_record_pools", lambda spec: list(spec.pools))  # toys run no ingress controller
+    monkeypatch.setattr(
+        locate_ingress_controller, "_list_dns_record_pools", lambda spec: list(spec.pools)
+    )  # toys run no ingress controller
     assert scaled.scale({"work": 1, "batch": 1}) == ["batch-1", "work-2", "work-3"]
     assert scaled.scale(remove=["work-2", "batch-1"]) == ["work-2", "work-3"]
     assert "work-2 is not removed: the sites' DNS records name its address" in capsys.readouterr().err
@@ -130,7 +132,9 @@ def patches(monkeypatch):
         return answer(host, request, world)
 
     monkeypatch.setattr(toy_api, "answered", record_patch)
-    monkeypatch.setattr(ingress, "_list_dns_record_pools", lambda spec: list(spec.pools))  # toys run no ingress controller
+    monkeypatch.setattr(
+        locate_ingress_controller, "_list_dns_record_pools", lambda spec: list(spec.pools)
+    )  # toys run no ingress controller
     return seen
 
 
@@ -184,11 +188,11 @@ SPOT, EMPTY, SCALED = {"options": {"spot": True}}, *({"autoscale": AutoscaleSpec
 )
 def test_published_address_is_the_most_lasting_and_its_node_is_kept(pools, address, warning):
     made = make_cluster(*pools)
-    assert ingress.build_ingress_facts(made.spec.addons[0], made) == {"ingress.ip": address}
-    node = made.node(ingress.find_address_node(made))
-    assert (node.machine.address, node.lease.pool) == (address, ingress.find_address_pool(made.spec).name)
-    assert address not in ingress.list_transient_addresses(made)
-    text = ingress.short_lived_address_warning(made.spec)
+    assert locate_ingress_controller.build_ingress_facts(made.spec.addons[0], made) == {"ingress.ip": address}
+    node = made.node(locate_ingress_controller.find_address_node(made))
+    assert (node.machine.address, node.lease.pool) == (address, locate_ingress_controller.find_address_pool(made.spec).name)
+    assert address not in locate_ingress_controller.list_transient_addresses(made)
+    text = locate_ingress_controller.short_lived_address_warning(made.spec)
     assert warning in text and bool(text) == bool(warning)
 
 
@@ -197,4 +201,4 @@ def test_published_address_is_the_most_lasting_and_its_node_is_kept(pools, addre
     [({}, ["192.0.2.2"]), ({"address": "192.0.2.2"}, ["192.0.2.1"]), ({"loadBalancer": True}, ["192.0.2.1", "192.0.2.2"])],
 )
 def test_only_a_node_whose_address_is_published_is_kept(values, transient):
-    assert list(ingress.list_transient_addresses(make_cluster(SCALED, SCALED, **values))) == transient
+    assert list(locate_ingress_controller.list_transient_addresses(make_cluster(SCALED, SCALED, **values))) == transient

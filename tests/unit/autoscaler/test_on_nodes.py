@@ -9,21 +9,21 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from sloth.clouds import public_address
-from sloth.clouds.firewall_access import with_control_plane_sources
+from sloth.clouds import detect_own_public_ip
+from sloth.clouds.resolve_firewall_sources import with_control_plane_sources
 from sloth.config import default_addons
 from sloth.config.load import load_recorded_spec
-from sloth.contracts import secret_ref
+from sloth.contracts import resolve_secret_references
 from sloth.errors import ConfigError, StateError
 from sloth.health import autoscaling
-from sloth.health.cluster_view import View
-from sloth.health.report import assess_health
-from sloth.model.cloud import Catalogue, PriceList, Size
-from sloth.model.facts import Facts
+from sloth.health.rule_input_types import View
+from sloth.health.run_rules_and_report import assess_health
+from sloth.model.cloud_plugin_types import Catalogue, PriceList, Size
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.pending_change import PendingChange
-from sloth.operations.autoscaler import node_service, worker
-from sloth.operations.autoscaler.state_stores import NodeStore
-from sloth.operations.maintenance.problems import _make_problem_key
+from sloth.operations.autoscaler import background_scaling_loop, control_plane_daemon
+from sloth.operations.autoscaler.read_cluster_state import NodeStore
+from sloth.operations.maintenance.select_problems_to_notify import _make_problem_key
 from sloth.runtime.state_sync.replica_format import unpack_replica
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.standin import list_objects
@@ -32,11 +32,11 @@ from tests.unit.commands import toy
 from tests.unit.commands.toy_state import folder_of
 
 COVERS = (
-    "sloth/model/autoscaling.py",
+    "sloth/model/autoscaler_server_placement.py",
     "sloth/health/autoscaling.py",
     "sloth/cluster/autoscaling_notes.py",
     "sloth/phases/maintenance/firewall.py",
-    "sloth/clouds/firewall_access.py",
+    "sloth/clouds/resolve_firewall_sources.py",
 )
 
 SWITCH = "autoscale: {min: 1, max: 3}"
@@ -57,8 +57,8 @@ TOKEN = "the control-plane nodes get your token or key of hcloud"
 @pytest.fixture
 def cloud(clouds, monkeypatch):  # noqa: F811
     monkeypatch.setattr(default_addons, "is_autoscaler_served_on_nodes", lambda _: False)  # toys run no addon
-    monkeypatch.setattr(secret_ref, "_supplied", [])
-    monkeypatch.setattr(public_address, "ask", lambda _: "203.0.113.9/32")
+    monkeypatch.setattr(resolve_secret_references, "_supplied", [])
+    monkeypatch.setattr(detect_own_public_ip, "ask", lambda _: "203.0.113.9/32")
     monkeypatch.setattr("sloth.cluster.cost_estimate.query_prices", lambda *_: PriceList())
     return clouds
 
@@ -76,7 +76,7 @@ class Server(Scaled):
         return NodeStore(self.world.options, "demo", copies=copies, secrets=folder / "none", folder=folder)
 
     def make_duty(self):
-        return node_service.NodeService(self.worker, self.report)
+        return control_plane_daemon.NodeService(self.worker, self.report)
 
     def nodes(self):
         return {each.name: f"toy://{each.id}" for each in self.world.machines.survey()}
@@ -110,7 +110,7 @@ def switched_off(world, name):
 
 
 def run_as_operator(world, sloth, *words):
-    secret_ref._supplied.clear()
+    resolve_secret_references._supplied.clear()
     world.monkeypatch.chdir(world.spec.parent)
     return sloth(*words)
 
@@ -144,9 +144,9 @@ def test_only_the_server_that_is_called_works(cloud, servers, monkeypatch):
     first, second, _ = servers
     first.caller.loop({"work": 1})
     second.duty.step()
-    monkeypatch.setattr(node_service, "STANDBY", 0.0)
+    monkeypatch.setattr(control_plane_daemon, "STANDBY", 0.0)
     first.duty.step()
-    monkeypatch.setattr(node_service, "STANDBY", 120.0)
+    monkeypatch.setattr(control_plane_daemon, "STANDBY", 120.0)
     assert first.scale() == ["work-1"], "cluster-autoscaler had left, and may have asked another server"
 
 
@@ -231,7 +231,7 @@ def test_lock_is_an_obstacle_only_if_it_lasts(cloud, servers, monkeypatch):
     for each in servers:
         (cloud.host(each.node).directory / "state.lock").write_text("9999999999 other a colleague\n")
     for patience, expected in ((300.0, []), (0.0, ["sloth explain state/locked"])):
-        monkeypatch.setattr(worker, "LOCK_GRACE_PERIOD", patience)
+        monkeypatch.setattr(background_scaling_loop, "LOCK_GRACE_PERIOD", patience)
         servers[0].scale({"work": 1})
         servers[0].caller.loop()
         assert [finding.hint for finding in look(servers[0]) if finding.code == "pool-cannot-grow"] == expected
@@ -244,7 +244,9 @@ def test_empty_pool_is_asked_for_a_sold_out_size_and_tells_of_an_unknown_one(clo
     sold_out = Catalogue(locations=frozenset({"fsn1"}), images={}, sizes={"cx23": Size(name="cx23", cpus=2, memory=4096)})
     monkeypatch.setattr("sloth.operations.autoscaler.node_template.is_offered", lambda *_: False)
     monkeypatch.setattr(
-        worker, "query_catalogue", Mock(side_effect=[ConfigError("cloud/denied", "no token", hint="x"), sold_out])
+        background_scaling_loop,
+        "query_catalogue",
+        Mock(side_effect=[ConfigError("cloud/denied", "no token", hint="x"), sold_out]),
     )
     with ExitStack() as stack:
         server = Server(cloud, stack, "cp-1")

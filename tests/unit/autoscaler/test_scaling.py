@@ -6,16 +6,20 @@ from dataclasses import replace
 import grpc
 import pytest
 
-from sloth.certificates.clocks import CLOCK_LIMIT
-from sloth.cluster.change import review, run
-from sloth.cluster.up_action import bring_up
+from sloth.certificates.check_node_clocks import CLOCK_LIMIT
+from sloth.cluster.change import node_change_workflow, pre_change_safety_review
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import ConnectError, MachinesError
 from sloth.model.pending_change import PendingChange
-from sloth.phases.inspect import Inspect
-from sloth.runtime.lock_file import read_pinned_images
-from sloth.runtime.recorded_spec import write_recorded_spec
+from sloth.phases.gather_node_facts import Inspect
+from sloth.runtime.find_version_lock_file import read_pinned_images
+from sloth.runtime.write_spec_from_state import write_recorded_spec
 
-COVERS = ("sloth/cluster/change/review.py", "sloth/cluster/change/run.py", "sloth/runtime/recorded_spec.py")
+COVERS = (
+    "sloth/cluster/change/pre_change_safety_review.py",
+    "sloth/cluster/change/node_change_workflow.py",
+    "sloth/runtime/write_spec_from_state.py",
+)
 
 
 def test_pools_grow_from_zero_and_shrink_and_up_undoes_nothing(scaled):
@@ -109,7 +113,7 @@ def test_a_silent_node_is_not_asked_for_its_kubelets_key(scaled, monkeypatch):
         yield from ()
         return cluster
 
-    monkeypatch.setattr("sloth.phases.kubernetes.workers.sign_missing_certificates", sign)
+    monkeypatch.setattr("sloth.phases.kubernetes.join_workers.sign_missing_certificates", sign)
     scaled.world.refused.add("work-1")
     scaled.scale({"work": 1})
     assert asked == ["cp-1", "work-2"]
@@ -208,7 +212,7 @@ def test_it_passes_the_guards_of_every_change(scaled, monkeypatch):
             raise MachinesError("cloud/quota", "a new guard", hint="sloth up")
 
     scaled.scale({"batch": 1})
-    monkeypatch.setattr(review, "GUARDS", (review.Guard(refuse),))
+    monkeypatch.setattr(pre_change_safety_review, "GUARDS", (pre_change_safety_review.Guard(refuse),))
     assert scaled.scale({"work": 1}, remove=["batch-1"]) == ["batch-1", "work-1"]
     assert scaled.world.state.load().goal is None
 
@@ -222,7 +226,7 @@ def test_it_scales_a_protected_cluster_and_leaves_the_goal_of_others(scaled):
     )
     scaled.caller.loop({"work": 1})
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(run, "finish_pending_change", lambda *_: None)
+        patch.setattr(node_change_workflow, "finish_pending_change", lambda *_: None)
         scaled.worker.step()
     assert scaled.scale(remove=["work-1"]) == ["work-2"]
     assert (state.load().goal.commands, "cp-2" in state.load().goal.add) == (("up",), True)
@@ -246,6 +250,6 @@ def test_a_server_that_signs_the_new_kubelet_has_a_known_clock(scaled, monkeypat
         return cluster
         yield
 
-    monkeypatch.setattr("sloth.phases.kubernetes.workers.sign_missing_certificates", sign_missing)
+    monkeypatch.setattr("sloth.phases.kubernetes.join_workers.sign_missing_certificates", sign_missing)
     scaled.scale({"work": 1})
     assert offsets and all(abs(offset) < CLOCK_LIMIT for offset in offsets)

@@ -7,8 +7,8 @@ from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ConfigError
-from sloth.model.autoscaling import is_autoscaler_served_on_nodes
-from sloth.runtime.state_sync.spec_effects import list_spec_effects
+from sloth.model.autoscaler_server_placement import is_autoscaler_served_on_nodes
+from sloth.runtime.state_sync.list_spec_local_actions import list_spec_effects
 
 ADDON = "{name: autoscaler, values: {image: example.com/sloth:1, environment: {file: pod.env}}}"
 SPEC = f"""apiVersion: sloth.dev/v1

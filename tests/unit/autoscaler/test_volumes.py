@@ -4,14 +4,18 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.kube import Client
-from sloth.model.volume import Volume
-from sloth.operations.autoscaler.phase_keep import undo_autoscaler_cordon
-from sloth.phases.nodes import lost_pods
+from sloth.model.local_volume_types import Volume
+from sloth.operations.autoscaler.phase_keep_protected_node import undo_autoscaler_cordon
+from sloth.phases.nodes import list_drain_losses
 from sloth.phases.nodes.leave_check import mark_leaving
 from sloth.phases.volumes import guard
 from sloth.testing.kube import FakeKube
 
-COVERS = ("sloth/phases/volumes/guard.py", "sloth/phases/nodes/leave_check.py", "sloth/cluster/change/review.py")
+COVERS = (
+    "sloth/phases/volumes/guard.py",
+    "sloth/phases/nodes/leave_check.py",
+    "sloth/cluster/change/pre_change_safety_review.py",
+)
 
 
 @pytest.fixture
@@ -32,8 +36,8 @@ def test_node_with_a_volume_stays_while_others_go(stored, capsys):
 
 def test_node_with_files_that_no_volume_keeps_stays_in_service(scaled, monkeypatch, capsys):
     scaled.scale({"batch": 2})
-    pod = lost_pods.LostPod("batch-1", "shop/web", "it has written to /data", refused=True)
-    monkeypatch.setattr(lost_pods, "_find_lost_pods", lambda names, *_: [pod] if "batch-1" in names else [])
+    pod = list_drain_losses.LostPod("batch-1", "shop/web", "it has written to /data", refused=True)
+    monkeypatch.setattr(list_drain_losses, "_find_lost_pods", lambda names, *_: [pod] if "batch-1" in names else [])
     assert scaled.scale(remove=["batch-1", "batch-2"]) == ["batch-1", "work-1"]
     assert "/data" in capsys.readouterr().err.partition("batch-1 is not removed: ")[2]
     assert not scaled.world.state.load().node("batch-1").leaving

@@ -10,11 +10,11 @@ from dataclasses import asdict, dataclass
 from functools import cache
 from pathlib import Path
 
-from sloth.backup.keys import append_signature, generate_backup_keys
+from sloth.backup.generate_keys_and_sign import append_signature, generate_backup_keys
 from sloth.backup.names import ARCHIVE, MANIFEST, build_backup_name, parse_cluster_name
+from sloth.backup.remove_systemd_timer import OWN
 from sloth.backup.scripts import RUN, Origin, program, render_template
 from sloth.backup.state_entries import Keys
-from sloth.backup.timer import OWN
 from sloth.node_setup import state_copy
 from tests.tools import system
 

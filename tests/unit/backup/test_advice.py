@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.volume import VolumeCopy
-from sloth.model.volume_status import BackupCopy, Disk, Sources, suggest_recovery_command
+from sloth.model.local_volume_types import VolumeCopy
+from sloth.model.volume_data_location import BackupCopy, Disk, Sources, suggest_recovery_command
 
-COVERS = ("sloth/model/volume_status.py",)
+COVERS = ("sloth/model/volume_data_location.py",)
 
 COPY = VolumeCopy(volume="pv", claim="shop/orders", node="work-1", path="/data/pv", file="", size=1, sha256="", taken=0)
 

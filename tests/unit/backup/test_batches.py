@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.keys import append_signature, generate_backup_keys
+from sloth.backup.generate_keys_and_sign import append_signature, generate_backup_keys
 from sloth.backup.location_cache import Seen
 from sloth.backup.storage import DirectoryLocation
-from sloth.backup.wal.batches import Batch, forget_pruned_batches, read_chain
-from sloth.model.volume import VolumeCopy
+from sloth.backup.wal.read_archive_batches import Batch, forget_pruned_batches, read_chain
+from sloth.model.local_volume_types import VolumeCopy
 from tests.unit.backup.material import keys
 
-COVERS = ("sloth/backup/wal/batches.py",)
+COVERS = ("sloth/backup/wal/read_archive_batches.py",)
 
 NOW = 1_800_000_000
 BASE = VolumeCopy(

@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.volumes import MAX_GIB
+from sloth.backup.query_node_volumes import MAX_GIB
 from sloth.health import backups
-from sloth.health.finding import warning
-from sloth.health.report import assess_health
-from sloth.health.rules import RULES, Rule
+from sloth.health.finding_constructors import warning
+from sloth.health.rule_registry import RULES, Rule
+from sloth.health.run_rules_and_report import assess_health
 from sloth.model.spec import BackupHook, BackupVolumesSpec
-from sloth.operations.health.table import _list_backup_problems
+from sloth.operations.health.print_command_output import _list_backup_problems
 from tests.unit.backup.test_protection import DAY
 from tests.unit.backup.test_protection import shop as shop  # noqa: PLC0414
 

@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.addon_manager.render import DATABASE
-from sloth.cluster.volume_restore import databases
-from sloth.cluster.volume_restore.request import ClaimResult
+from sloth.addon_manager.render_manifest_templates import DATABASE
+from sloth.cluster.volume_restore import finish_database_restores
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult
 
-COVERS = ("sloth/cluster/volume_restore/databases.py",)
+COVERS = ("sloth/cluster/volume_restore/finish_database_restores.py",)
 RUNNING = {"running": {}}
 RESULT = ClaimResult(claim="shop/db", action="replaced", backup="b", wal_since=60, taken=120)
 
@@ -48,9 +48,9 @@ class Cluster:
 def wait(monkeypatch):
     def run(states, replicas=1):
         cluster, said = Cluster(states, replicas), []
-        monkeypatch.setattr(databases, "sleep", cluster.sleep)
-        monkeypatch.setattr(databases, "time", SimpleNamespace(monotonic=lambda: cluster.now))
-        return databases._await_database(RESULT, cluster, said.append), said
+        monkeypatch.setattr(finish_database_restores, "sleep", cluster.sleep)
+        monkeypatch.setattr(finish_database_restores, "time", SimpleNamespace(monotonic=lambda: cluster.now))
+        return finish_database_restores._await_database(RESULT, cluster, said.append), said
 
     return run
 

@@ -10,20 +10,24 @@ import pytest
 from sloth.backup.integrity import record_damage
 from sloth.backup.last_drill import get_last_drill, with_last_drill
 from sloth.backup.storage import DirectoryLocation
-from sloth.cluster.volume_restore.request import ClaimResult
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult
 from sloth.config.load import load, load_recorded_spec
 from sloth.errors import KubernetesError, StateError, UsageError
 from sloth.model.loaded_image import KeptImage
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.operations.backup.drill.drill_spec import LEASE_NAMESPACE, build_drill_spec
-from sloth.operations.backup.drill.images import ImageSources, NoImage, normalize_image_name
+from sloth.operations.backup.drill.find_local_workload_images import ImageSources, NoImage, normalize_image_name
 from sloth.operations.backup.drill.read_only_location import ReadOnlyLocation
 from sloth.operations.backup.drill.result import Check, DrillResult
 from sloth.operations.backup.drill.start_workloads import StartWorkloads
 from sloth.operations.backup.drill.volume_checks import check_volumes
 from sloth.operations.backup.drill.workload_checks import Key, check_workload, group_pods_by_workload, list_held_jobs
 
-COVERS = ("sloth/operations/backup/drill", "sloth/cluster/volume_restore/request.py", "sloth/model/loaded_image.py")
+COVERS = (
+    "sloth/operations/backup/drill",
+    "sloth/cluster/volume_restore/request_and_result_types.py",
+    "sloth/model/loaded_image.py",
+)
 
 NOW = 1_800_000_000
 OUTSIDE = "outside.example"  # in every value of the spec that leads somewhere

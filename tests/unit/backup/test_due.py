@@ -9,9 +9,9 @@ from time import strptime
 import pytest
 
 from sloth.backup.overdue import GRACE_SECONDS, compute_overdue_cutoff
-from sloth.backup.timer import UNITS
-from sloth.health.metrics import DUE_PROBE
-from sloth.model.cron import convert_cron_to_calendar
+from sloth.backup.remove_systemd_timer import UNITS
+from sloth.health.prometheus_gauges import DUE_PROBE
+from sloth.model.cron_to_systemd_calendar import convert_cron_to_calendar
 
 SCHEDULES = [
     "* * * * *",

@@ -6,12 +6,12 @@ import pytest
 
 from sloth.backup.integrity import Row, StoredVolumeBackup
 from sloth.cluster.volume_restore.backup_choice import Copies
-from sloth.model.volume import VolumeCopy
+from sloth.model.local_volume_types import VolumeCopy
 from sloth.operations.backup.namespace.older_backup_hints import describe_older_backups
-from sloth.operations.backup.namespace.plan import Entry, Plan
+from sloth.operations.backup.namespace.plan_restore import Entry, Plan
 
 COVERS = (
-    "sloth/operations/backup/namespace/plan.py",
+    "sloth/operations/backup/namespace/plan_restore.py",
     "sloth/cluster/volume_restore/backup_choice.py",
     "sloth/operations/backup/namespace/older_backup_hints.py",
 )

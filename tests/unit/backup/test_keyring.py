@@ -5,8 +5,8 @@ from itertools import permutations
 
 import pytest
 
-from sloth.backup.certificate import is_successor_of
-from sloth.backup.keys import generate_backup_keys
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
+from sloth.backup.read_key_certificate import is_successor_of
 from sloth.backup.state_entries import (
     UnfinishedRestore,
     get_current_keys,
@@ -17,7 +17,7 @@ from sloth.backup.state_entries import (
     with_merged_keys,
     with_unfinished_restore,
 )
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.state.backends import open_state_store
 from sloth.state.record_json import dump_record, parse_record
 

@@ -8,20 +8,20 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.backup.certificate import compute_fingerprint
 from sloth.backup.integrity import Row
+from sloth.backup.read_key_certificate import compute_fingerprint
 from sloth.backup.retention import select_backups_to_keep
 from sloth.backup.state_entries import with_keys
 from sloth.backup.storage import DirectoryLocation
-from sloth.backup.wal.batches import Chain, list_batches
+from sloth.backup.wal.describe_batches_to_node import OpenedWal
 from sloth.backup.wal.pruning import prune_wal, select_wal_bases
-from sloth.backup.wal.restore import OpenedWal
-from sloth.backup.wal.rewinds import Rewind
+from sloth.backup.wal.read_archive_batches import Chain, list_batches
+from sloth.backup.wal.record_point_in_time_restores import Rewind
 from sloth.errors import KubernetesError
 from sloth.health import backup_wal
-from sloth.health.cluster_view import NODES
-from sloth.model.record import Record
-from sloth.model.volume import VolumeCopy
+from sloth.health.rule_input_types import NODES
+from sloth.model.local_volume_types import VolumeCopy
+from sloth.model.saved_cluster_state import Record
 from tests.unit.backup.material import keys
 
 COVERS = ("sloth/backup/wal/pruning.py", "sloth/health/backup_wal.py")
@@ -84,7 +84,7 @@ def test_restore_undoes_earlier_backups_and_those_that_were_made_meanwhile(backu
 
 
 def test_batch_without_a_signed_url_is_an_error(monkeypatch):
-    monkeypatch.setattr("sloth.backup.wal.restore.make_one_time_key", lambda *_: None)
+    monkeypatch.setattr("sloth.backup.wal.describe_batches_to_node.make_one_time_key", lambda *_: None)
     place = SimpleNamespace(head=lambda *_: b"header", presign=lambda *_: None)
     replay = SimpleNamespace(batches=[SimpleNamespace(file="log/batch", size=9, until=NOW)])
     with pytest.raises(KubernetesError, match="signed URL"):

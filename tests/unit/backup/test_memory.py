@@ -12,14 +12,14 @@ from sloth.backup.state_entries import (
     with_last_result,
     with_unfinished_restore,
 )
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.operations.backup.table import print_backup_list, print_timers
-from sloth.operations.health.table import print_backup_details
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.backup.print_command_output import print_backup_list, print_timers
+from sloth.operations.health.print_command_output import print_backup_details
 from sloth.state.record_json import dump_record, parse_record, to_masked_dict
 from tests.unit.backup.material import keys
 
-COVERS = ("sloth/operations/backup/table.py",)
+COVERS = ("sloth/operations/backup/print_command_output.py",)
 
 EMPTY = Record(cluster="shop")
 

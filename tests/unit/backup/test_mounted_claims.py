@@ -7,28 +7,28 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.node_disk_state import with_pre_restore_machines
+from sloth.backup.remember_node_disk_facts import with_pre_restore_machines
 from sloth.backup.scripts import render_template
-from sloth.cluster.volume_restore import mounted
+from sloth.cluster.volume_restore import restore_pvcs_through_pod
 from sloth.cluster.volume_restore.backup_choice import BackupChoice
-from sloth.cluster.volume_restore.mounting import Mounter, restore_token
-from sloth.cluster.volume_restore.request import ClaimResult, RestoreRequest
+from sloth.cluster.volume_restore.mount_pvcs_and_stop_workloads import Mounter, restore_token
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult, RestoreRequest
 from sloth.errors import SlothError, StepError
-from sloth.model.phase import Each
-from sloth.model.step import Result
-from sloth.model.volume import VolumeCopy
-from sloth.operations.backup.mounted_claims import is_lost_with_machines
-from sloth.phases.volumes.migration.objects import Objects
+from sloth.model.local_volume_types import VolumeCopy
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Each
+from sloth.operations.backup.check_pvc_storage_after_restore import is_lost_with_machines
+from sloth.phases.volumes.migration.read_objects_for_pvc_restore import Objects
 from tests.unit.phases import orders
 
 COVERS = (
-    "sloth/cluster/volume_restore/mounted.py",
-    "sloth/cluster/volume_restore/mounting.py",
-    "sloth/cluster/volume_restore/new_volume.py",
-    "sloth/operations/backup/mounted_claims.py",
-    "sloth/cluster/volume_restore/request.py",
+    "sloth/cluster/volume_restore/restore_pvcs_through_pod.py",
+    "sloth/cluster/volume_restore/mount_pvcs_and_stop_workloads.py",
+    "sloth/cluster/volume_restore/provision_new_volume.py",
+    "sloth/operations/backup/check_pvc_storage_after_restore.py",
+    "sloth/cluster/volume_restore/request_and_result_types.py",
     "sloth/cluster/volume_restore/backup_choice.py",
-    "sloth/phases/volumes/migration/objects.py",
+    "sloth/phases/volumes/migration/read_objects_for_pvc_restore.py",
 )
 
 COPY = VolumeCopy(volume="pv", claim="shop/data", node="cp-1", path="", file="f", size=1, sha256="", taken=1, mounted=True)
@@ -59,7 +59,7 @@ def restore(monkeypatch, errors, *, failing="-", resumed=False):
                 titles.append(getattr(order, "title", ""))
                 order = work.send({"cp-1": Result(out="why\nfailed" if titles[-1].startswith(failing) else "cp-1 uid")})
 
-    monkeypatch.setattr(mounted, "put_back", put_back)
+    monkeypatch.setattr(restore_pvcs_through_pod, "put_back", put_back)
     stored = SimpleNamespace(copy=COPY, manifest=SimpleNamespace(name="backup"))
     copies = SimpleNamespace(use=lambda _, __, work: work(BackupChoice(stored), stored), annotate=lambda *_: {})
     copies.over_present_data = lambda: copies
@@ -67,7 +67,7 @@ def restore(monkeypatch, errors, *, failing="-", resumed=False):
     claims = {claim: {"spec": {"volumeName": "pv"}} for claim in CLAIMS}
     objects = Objects(nodes={}, volumes={"pv": volume_of("disks")}, claims=claims, pods=[], workloads=held)
     cluster = orders.cluster("cp-1", joined=("cp-1",))
-    restorer = mounted.MountedClaimRestorer(
+    restorer = restore_pvcs_through_pod.MountedClaimRestorer(
         context=None,
         copies=copies,
         cluster=cluster,

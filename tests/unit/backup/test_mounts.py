@@ -9,14 +9,14 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup.scripts import render_template
-from sloth.model.phase import Each
-from sloth.model.step import Result
-from sloth.operations.backup import mounted_claims
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Each
+from sloth.operations.backup import check_pvc_storage_after_restore
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
 from tests.unit.backup.test_mounted_claims import COPY, volume_of
 from tests.unit.phases import orders
 
-COVERS = ("sloth/operations/backup/mounted_claims.py", "sloth/operations/backup/restore_volumes.py")
+COVERS = ("sloth/operations/backup/check_pvc_storage_after_restore.py", "sloth/operations/backup/restore_volumes.py")
 
 KUBECTL = """
 kubectl() {
@@ -119,8 +119,10 @@ def test_restore_warns_of_a_mount_that_lacks_the_data_of_its_copy(tmp_path_facto
         (folder / "rows").write_text("x" * now)
     answers = {"open": ("cp-1", "uid"), "find_folder": str(folder), "close": None}
     for name, value in answers.items():
-        monkeypatch.setattr(mounted_claims.Mounter, name, Mock(return_value=answer_with(value)))
-    check = mounted_claims.CheckMountedClaims(Mock(), [COPY.claim], [], [replace(COPY, unpacked=then, empty=not then)])
+        monkeypatch.setattr(check_pvc_storage_after_restore.Mounter, name, Mock(return_value=answer_with(value)))
+    check = check_pvc_storage_after_restore.CheckMountedClaims(
+        Mock(), [COPY.claim], [], [replace(COPY, unpacked=then, empty=not then)]
+    )
     run, objects = check.run(orders.cluster("cp-1", joined=("cp-1",))), Mock(volume_of=lambda _: volume_of("disks"))
     with suppress(StopIteration):
         order = next(run)

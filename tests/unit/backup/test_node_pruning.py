@@ -14,9 +14,9 @@ from sloth.backup.manifest import split_signature
 from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, VERIFIED, build_backup_name, build_volume_filename
 from sloth.backup.pruning import plan_pruning
 from sloth.backup.retention import DAY, HOUR, build_retention_policy
-from sloth.model.record import Record
+from sloth.model.local_volume_types import Base, VolumeCopy
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import KeepSpec
-from sloth.model.volume import Base, VolumeCopy
 
 COVERS = ("sloth/backup/prune.jq",)
 pytestmark = pytest.mark.needs("jq")

@@ -9,8 +9,8 @@ from http.server import BaseHTTPRequestHandler
 
 import pytest
 
+from sloth.backup.remove_systemd_timer import CURL
 from sloth.backup.scripts import render_s3_upload, service
-from sloth.backup.timer import CURL
 from tests.kube.trust.loopback import serving
 from tests.kube.workloads.conftest import eventually
 from tests.unit.backup.material import Site

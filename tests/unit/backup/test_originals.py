@@ -6,8 +6,8 @@ from unittest.mock import Mock
 import boto3
 import pytest
 
-from sloth.backup.bucket_protection import enable_versioning
 from sloth.backup.catalogue import catalogue, choose_backup, find_backup, open_backup_location, prepare_node_uploads
+from sloth.backup.check_bucket_delete_protection import enable_versioning
 from sloth.backup.names import ARCHIVE, MANIFEST, build_volume_filename
 from sloth.backup.state_entries import with_installed_schedule
 from sloth.errors import SlothError

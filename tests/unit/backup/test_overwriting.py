@@ -7,11 +7,11 @@ import pytest
 
 from sloth.backup.catalogue import build_node_key_policy, build_upload_settings
 from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, MARK, VERIFIED, build_volume_filename
+from sloth.backup.remove_systemd_timer import CURL
 from sloth.backup.storage import open_location
-from sloth.backup.timer import CURL
 from sloth.errors import UsageError
 from sloth.model.spec import BackupSpec, ClusterSpec
-from sloth.object_store.url import parse_url
+from sloth.object_store.parse_state_url import parse_url
 from tests.unit.state.aws_server import BUCKET
 
 pytestmark = pytest.mark.needs("curl", "jq")

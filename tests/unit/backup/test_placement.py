@@ -5,16 +5,16 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError
+from sloth.model.local_volume_types import HOSTNAME
 from sloth.model.lost_node_hints import advise_abandoning_node, advise_replacement
-from sloth.model.volume import HOSTNAME
-from sloth.phases.volumes.migration.claim_consumers import list_claim_consumers
-from sloth.phases.volumes.migration.placement import DiskSpace, Placement
+from sloth.phases.volumes.migration.choose_node_for_pvc import DiskSpace, Placement
+from sloth.phases.volumes.migration.find_pods_using_pvcs import list_claim_consumers
 from tests.cli.volumes.conftest import affinity
 from tests.unit.phases import orders
 
 COVERS = (
-    "sloth/phases/volumes/migration/placement.py",
-    "sloth/phases/volumes/migration/claim_consumers.py",
+    "sloth/phases/volumes/migration/choose_node_for_pvc.py",
+    "sloth/phases/volumes/migration/find_pods_using_pvcs.py",
     "sloth/model/lost_node_hints.py",
 )
 

@@ -15,16 +15,16 @@ import pytest
 
 from sloth.backup.catalogue import build_upload_settings
 from sloth.backup.cms_decryption import DecryptionError, decrypt
-from sloth.backup.keys import check_signature, compute_fingerprint
+from sloth.backup.generate_keys_and_sign import check_signature, compute_fingerprint
 from sloth.backup.manifest import split_signature
 from sloth.backup.names import MARK
+from sloth.backup.remove_systemd_timer import CURL
 from sloth.backup.scripts import Origin, program, render_s3_upload, send_to_folder
 from sloth.backup.storage import open_location
-from sloth.backup.timer import CURL
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec
-from sloth.object_store.url import parse_url
+from sloth.object_store.parse_state_url import parse_url
 from tests.kube.workloads.conftest import eventually
 from tests.unit.backup.material import Site, keys
 
@@ -61,7 +61,7 @@ def test_it_holds_data_and_keys_and_only_the_records_key_opens_it(site):
     assert f"/{member}" == f"{site.root}/pki/ca.key"
     assert b"very secret" not in (site.spool / f"{name}.tar.gz.cms").read_bytes()
     assert "PRIVATE" not in (site.own / "certificate.pem").read_text()
-    from sloth.backup.keys import generate_backup_keys
+    from sloth.backup.generate_keys_and_sign import generate_backup_keys
 
     with pytest.raises(DecryptionError):
         archive(site, name, generate_backup_keys("shop").key)

@@ -11,14 +11,14 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.backup import recent
+from sloth.backup import read_newest_for_status
 from sloth.backup.catalogue import choose_backup, find_backup, open_backup_location
-from sloth.backup.confirmed_retention import with_imported_retention, with_previous_retention
-from sloth.backup.inventory import Inventory
-from sloth.backup.keys import append_signature, compute_fingerprint
+from sloth.backup.defer_lowered_retention import with_imported_retention, with_previous_retention
+from sloth.backup.detect_replaced_backups import digest_manifest
+from sloth.backup.detect_vanished_backups import Inventory
+from sloth.backup.generate_keys_and_sign import append_signature, compute_fingerprint
 from sloth.backup.last_drill import LastDrill, with_last_drill
 from sloth.backup.names import ARCHIVE, MANIFEST, MARK, build_backup_name, build_volume_filename, list_complete_backups
-from sloth.backup.pinned_digests import digest_manifest
 from sloth.backup.state_entries import (
     UnfinishedRestore,
     with_backup_location,
@@ -30,24 +30,24 @@ from sloth.backup.state_entries import (
 from sloth.backup.storage import DirectoryLocation
 from sloth.errors import SlothError
 from sloth.health import backups
-from sloth.health.cluster_view import VOLUMES, View
-from sloth.health.rules import RULES
-from sloth.model.export_gap import ExportGap
-from sloth.model.facts import Facts
+from sloth.health.rule_input_types import VOLUMES, View
+from sloth.health.rule_registry import RULES
+from sloth.model.common_command_options import Options
+from sloth.model.local_volume_types import PROVISIONED_BY, build_local_volume_fields
 from sloth.model.node import Lease
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.outdated_state_export import ExportGap
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec
-from sloth.model.volume import PROVISIONED_BY, build_local_volume_fields
 from sloth.operations.backup import action_prune, prune_unattended
-from sloth.operations.backup.phase_uploaded_backups import UploadedBackups
+from sloth.operations.backup.phase_list_uploaded_backups import UploadedBackups
 from tests.screen import run_on_screen
 from tests.unit.backup.material import keys
 
 COVERS = (
     "sloth/operations/backup/prune_unattended.py",
-    "sloth/operations/backup/phase_uploaded_backups.py",
-    "sloth/model/export_gap.py",
+    "sloth/operations/backup/phase_list_uploaded_backups.py",
+    "sloth/model/outdated_state_export.py",
 )
 
 DAY = 86400
@@ -116,7 +116,9 @@ class Shop:
         facts = {**self.facts, VOLUMES: listing}
         lease = Lease(name="cp", pool="cp", role="control-plane", provider="ssh", mesh_address="", pod_cidr="")
         view = View(leases=[lease], running=frozenset({"cp"}), version="", now=self.now, facts={"cp": Facts(values=facts)})
-        found = recent.read_recent_backups(self.options, self.spec, self.record, ["pv"], backups.list_uploaded_backups(view))
+        found = read_newest_for_status.read_recent_backups(
+            self.options, self.spec, self.record, ["pv"], backups.list_uploaded_backups(view)
+        )
         return replace(view, spec=self.spec, record=self.record, backups=found, export_gap=self.gap, runs_here=self.runs_here)
 
     def find_codes(self):
@@ -146,8 +148,8 @@ class Shop:
 @pytest.fixture
 def shop(tmp_path, monkeypatch):
     made = Shop(tmp_path)
-    monkeypatch.setattr("sloth.files.mounts.list_mounts", lambda: [(made.place.folder.resolve(), "nfs4")])
-    monkeypatch.setattr(recent.shutil, "disk_usage", lambda _: made.usage)
+    monkeypatch.setattr("sloth.files.detect_network_file_system.list_mounts", lambda: [(made.place.folder.resolve(), "nfs4")])
+    monkeypatch.setattr(read_newest_for_status.shutil, "disk_usage", lambda _: made.usage)
     for module in (action_prune, prune_unattended):
         monkeypatch.setattr(module, "state_of", lambda *_: made.state)
         monkeypatch.setattr(module, "ask_for_sent", lambda *_: UploadedBackups(made.facts["backup.sent"].split(), made.silence))
@@ -212,7 +214,7 @@ def test_place_that_is_away_or_on_this_machine_is_a_warning(shop):
 
 @pytest.mark.parametrize(("kind", "codes"), [("ext4", {"only-here"}), ("virtiofs", {"only-here"}), ("cifs", set())])
 def test_folder_is_elsewhere_only_on_a_network_file_system(shop, monkeypatch, kind, codes):
-    monkeypatch.setattr("sloth.files.mounts.list_mounts", lambda: [(shop.place.folder.resolve(), kind)])
+    monkeypatch.setattr("sloth.files.detect_network_file_system.list_mounts", lambda: [(shop.place.folder.resolve(), kind)])
     shop.store(0)
     assert shop.find_codes() == codes
 
@@ -294,7 +296,7 @@ def test_backup_for_another_key_does_not_count(shop):
     ours = shop.store(0.5)
     shop.note()
     assert shop.find_codes() == set()
-    assert [row.name for row in recent.read_recent_backups(shop.options, shop.spec, shop.record).rows] == [ours]
+    assert [row.name for row in read_newest_for_status.read_recent_backups(shop.options, shop.spec, shop.record).rows] == [ours]
     assert find_backup(shop.place, "shop", shop.record, "").name == ours
     shop.lose(ours)
     assert shop.find_codes() == {"vanished"}

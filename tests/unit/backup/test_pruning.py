@@ -10,8 +10,8 @@ from sloth.backup.integrity import Row, StoredVolumeBackup
 from sloth.backup.names import build_backup_name
 from sloth.backup.pruning import plan_pruning
 from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
-from sloth.model.record import Record
-from sloth.model.volume import VolumeCopy
+from sloth.model.local_volume_types import VolumeCopy
+from sloth.model.saved_cluster_state import Record
 
 RECORD = Record(cluster="shop")
 CLAIMS = {"pv-1": "shop/db", "pv-2": "shop/db", "pv-3": "shop/files"}  # the first was created again

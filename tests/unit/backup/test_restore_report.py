@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.model.volume import stand_in_for
-from sloth.model.volume_status import VolumeView
+from sloth.model.local_volume_types import stand_in_for
+from sloth.model.volume_data_location import VolumeView
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
 
 COVERS = ("sloth/operations/backup/restore_volumes.py",)

@@ -1,9 +1,9 @@
 """`status` counts the copy of a claim that a restore would choose."""
 
-from sloth.model.volume import CONTINUES, UNDONE
+from sloth.model.local_volume_types import CONTINUES, UNDONE
 from tests.unit.backup import test_protection
 
-COVERS = ("sloth/operations/backup/namespace/claims.py",)
+COVERS = ("sloth/operations/backup/namespace/restore_pvcs.py",)
 
 shop = test_protection.shop
 

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.kube import Client
-from sloth.operations.backup.namespace.plan import Entry, _find_concurrent_writers
+from sloth.operations.backup.namespace.plan_restore import Entry, _find_concurrent_writers
 from sloth.testing.kube import FakeKube
 from tests.kube.losses.objects import writer
 from tests.search.objects.test_new_claim import run as create_claim

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.model.cron import convert_cron_to_calendar
+from sloth.model.cron_to_systemd_calendar import convert_cron_to_calendar
 
 
 @pytest.mark.parametrize(

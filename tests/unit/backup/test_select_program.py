@@ -10,8 +10,8 @@ import pytest
 from sloth.backup.pvc_coverage import SCRATCH, is_temporary_claim, read_bound_claim
 from sloth.backup.scripts import render_template
 from sloth.backup.volume_selection import LABEL, render_selection_json
+from sloth.model.local_volume_types import PROVISIONED_BY, build_local_volume_fields, parse_persistent_volume
 from sloth.model.spec import BackupHook, BackupVolumesSpec
-from sloth.model.volume import PROVISIONED_BY, build_local_volume_fields, parse_persistent_volume
 from sloth.operations.backup.manual.volume_flags import VolumeFlags
 
 PHASES = (None, "Pending", "Available", "Bound", "Released", "Failed")

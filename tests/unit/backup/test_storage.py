@@ -10,12 +10,12 @@ import pytest
 
 from sloth.backup.catalogue import build_upload_settings
 from sloth.backup.names import ARCHIVE, MANIFEST, list_complete_backups
+from sloth.backup.remove_systemd_timer import CURL
 from sloth.backup.storage import BucketLocation, DirectoryLocation, open_location
-from sloth.backup.timer import CURL
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import BackupSpec, ClusterSpec, NetworkSpec, ProxySpec
-from sloth.object_store.url import parse_url
+from sloth.object_store.parse_state_url import parse_url
 from tests.kube.trust.loopback import serving
 from tests.unit.state.aws_server import BUCKET, AwsServer
 

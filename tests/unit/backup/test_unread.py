@@ -9,18 +9,22 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup.catalogue import catalogue, choose_backup
+from sloth.backup.find_unreadable_backups import describe_read_failure
+from sloth.backup.generate_keys_and_sign import append_signature
 from sloth.backup.key_rotation import list_trusted_digests
-from sloth.backup.keys import append_signature
 from sloth.backup.names import ARCHIVE, MANIFEST
-from sloth.backup.unreadable_files import describe_read_failure
 from sloth.cluster.lost_volumes import restore_lost_volumes
 from sloth.cluster.volume_restore.backup_choice import Copies
 from sloth.errors import StateError
-from sloth.operations.backup import table
+from sloth.operations.backup import print_command_output
 from tests.unit.backup.material import keys
 from tests.unit.backup.test_protection import shop as shop  # noqa: PLC0414
 
-COVERS = ("sloth/cluster/volume_restore/backup_choice.py", "sloth/operations/backup/table.py", "sloth/cluster/lost_volumes.py")
+COVERS = (
+    "sloth/cluster/volume_restore/backup_choice.py",
+    "sloth/operations/backup/print_command_output.py",
+    "sloth/cluster/lost_volumes.py",
+)
 
 COPY = ".volume-1.tar.gz.cms"
 
@@ -101,7 +105,7 @@ def test_older_ones_stop_only_the_replacement_of_the_key(shop, failing, capsys):
     assert (restore(shop), shop.find_codes()) == (newest, set())
     with pytest.raises(StateError, match="cannot read"):
         list_trusted_digests(shop.place, shop.record)
-    table.print_backup_list({"backups": [row.as_dict(shop.now) for row in list_rows(shop)]}, shop.options)
+    print_command_output.print_backup_list({"backups": [row.as_dict(shop.now) for row in list_rows(shop)]}, shop.options)
     *_, reason, hint = capsys.readouterr().out.splitlines()
     assert "and 1 older: cannot read" in reason and hint.startswith("next: sudo chown")
 

@@ -7,12 +7,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.catalogue import catalogue, delete_backups, remove_unfinished
-from sloth.backup.keys import append_signature
+from sloth.backup.generate_keys_and_sign import append_signature
 from sloth.backup.manifest import split_signature
 from sloth.backup.names import ARCHIVE, MANIFEST, build_volume_filename
-from sloth.backup.state_entries import with_keys
-from sloth.backup.storage import DirectoryLocation
-from sloth.backup.volumes import (
+from sloth.backup.query_node_volumes import (
     MAX_GIB,
     KeptVolume,
     list_kept_volumes,
@@ -20,8 +18,10 @@ from sloth.backup.volumes import (
     with_kept_volume,
     without_kept_volume,
 )
-from sloth.model.record import Record
-from sloth.model.volume import Volume, VolumeCopy
+from sloth.backup.state_entries import with_keys
+from sloth.backup.storage import DirectoryLocation
+from sloth.model.local_volume_types import Volume, VolumeCopy
+from sloth.model.saved_cluster_state import Record
 from tests.unit.backup.material import CHANGED, Site, keys, line_with_volumes, pack_command
 from tests.unpacking import require_packers
 

@@ -5,12 +5,12 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.certificates.ca_rotation import STAGES, Authority, parse_rotation
+from sloth.certificates.ca_rotation_stages import STAGES, Authority, parse_rotation
 from sloth.errors import KubernetesError, StateError, StepError, UsageError
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, Say, UpdateRecord
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.model.step import Result
 from sloth.operations.certificates.phase_rotate_ca import RotateAuthorities
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd

@@ -4,15 +4,15 @@ import subprocess
 
 import pytest
 
-from sloth.analytics.ca_consumers import list_workloads_without_ca
-from sloth.analytics.restart_outages import list_interrupted_sites, predict_restart_outages
-from sloth.certificates.ca_rotation import Rotation, parse_rotation
-from sloth.certificates.ca_rotation_steps import restart_workloads
-from sloth.node_setup.admin_access import Admin
+from sloth.analytics.find_workloads_not_using_ca import list_workloads_without_ca
+from sloth.analytics.predict_pod_restart_outages import list_interrupted_sites, predict_restart_outages
+from sloth.certificates.ca_rotation_stages import Rotation, parse_rotation
+from sloth.certificates.spread_rotated_cas_to_pods import restart_workloads
+from sloth.node_setup.admin_kubectl_commands import Admin
 
 COVERS = (
-    "sloth/analytics/ca_consumers.py",
-    "sloth/analytics/restart_outages.py",
+    "sloth/analytics/find_workloads_not_using_ca.py",
+    "sloth/analytics/predict_pod_restart_outages.py",
     "sloth/certificates/files/restart-workloads.sh",
 )
 

@@ -5,22 +5,22 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.certificates.renew import RenewCertificates
-from sloth.clouds.node_identity import find_cloud
+from sloth.certificates.renew_control_plane_phase import RenewCertificates
+from sloth.clouds.track_machine_cloud_identity import find_cloud
 from sloth.errors import UsageError
-from sloth.model.facts import Facts
 from sloth.model.node import Login
-from sloth.model.phase import Each, UpdateRecord, UseLogins
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Each, UpdateRecord, UseLogins
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.operations.certificates.phase_await_servers import AwaitServers
-from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
-from sloth.phases.kubernetes.kubeconfig import ReadKubeconfig
+from sloth.operations.certificates.phase_rotate_tokens_mesh_ssh import RevokeTokens, RotateMeshKey, RotateSshKey
+from sloth.operations.certificates.phase_wait_for_control_plane import AwaitServers
+from sloth.phases.kubernetes.save_admin_kubeconfig import ReadKubeconfig
 from tests.unit.phases import orders
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.orders import Named, Player
 
-COVERS = ("sloth/phases/ssh_key.py",)
+COVERS = ("sloth/phases/rotate_ssh_keys.py",)
 
 NEW, OLD = "ssh-ed25519 NEW sloth-c", "ssh-ed25519 OLD sloth-c"
 SHUT_OUT = ["revoke the old key", "remove the old key"]

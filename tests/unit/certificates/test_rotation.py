@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from sloth.certificates.ca_rotation import STAGES, Authority, Rotation, parse_rotation
+from sloth.certificates.ca_rotation_stages import STAGES, Authority, Rotation, parse_rotation
 from sloth.model.secret import Secret
 
 

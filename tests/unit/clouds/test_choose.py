@@ -5,8 +5,8 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.clouds.placement import catalogue_request, choose_placements, pool_of, skipped_size_notes
-from sloth.model.cloud import Catalogue, Quota, Size, Wanted
+from sloth.clouds.choose_size_location_image import catalogue_request, choose_placements, pool_of, skipped_size_notes
+from sloth.model.cloud_plugin_types import Catalogue, Quota, Size, Wanted
 from tests.unit.clouds.toy import TOY, catalogue, names, pool, spec
 
 WHY = {"retired": "toy has no machine type `retired`", "arm": "machine type `arm` of toy is arm64; image `debian-12` is not"}

@@ -9,15 +9,15 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.addon_manager.site_address import choose_ingress_node
-from sloth.clouds.node_roles import firewalls_by_pool, roles_by_pool, with_roles
-from sloth.cluster.command_requirements import UP
+from sloth.addon_manager.choose_nodes_for_dns_records import choose_ingress_node
+from sloth.clouds.track_node_cloud_permissions import firewalls_by_pool, roles_by_pool, with_roles
 from sloth.cluster.controller_resources import find_cloud_resources
+from sloth.cluster.up_and_plan_requirements import UP
 from sloth.errors import ConfigError, ConnectError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.kubernetes.immutable_fields import refuse_immutable_changes
-from sloth.phases.machines.dns import _find_dns_targets
-from sloth.runtime.logins import build_node_login
+from sloth.phases.machines.publish_api_dns_name import _find_dns_targets
+from sloth.runtime.build_ssh_logins import build_node_login
 from tests.clouds.test_rights import PAGES
 from tests.kube.addons.test_clouds import cluster_of, of, rendered
 from tests.unit.autoscaler.test_spec import problems, spec_of
@@ -26,9 +26,9 @@ from tests.unit.ssh.test_connect import connected
 
 COVERS = (
     "sloth/phases/kubernetes/immutable_fields.py",
-    "sloth/config/rules/clouds.py",
+    "sloth/config/rules/cloud_access_and_dns_checks.py",
     "sloth/cluster/controller_resources.py",
-    "sloth/phases/machines/dns.py",
+    "sloth/phases/machines/publish_api_dns_name.py",
 )
 
 POLICY = "arn:aws:iam::123456789012:policy/read"

@@ -5,21 +5,25 @@ from dataclasses import replace
 import pytest
 
 from sloth.clouds.capacity_refusals import Choice, NoCapacity, refused_choices
-from sloth.clouds.placement import PlacementHistory, choose_placements, pool_of
+from sloth.clouds.choose_size_location_image import PlacementHistory, choose_placements, pool_of
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, MachinesError
-from sloth.model.phase import ChoosePlacements, MakeMachines, Say, SurveyMachines
-from sloth.model.user import User
+from sloth.model.phase_and_request_types import ChoosePlacements, MakeMachines, Say, SurveyMachines
+from sloth.model.user_interaction import User
+from sloth.phases.machines.choose_cloud_placements import LocateSuccessors, Preflight
 from sloth.phases.machines.create import Machines
-from sloth.phases.machines.preflight import LocateSuccessors, Preflight
-from sloth.runtime.logins import generate_ssh_key
+from sloth.runtime.build_ssh_logins import generate_ssh_key
 from sloth.testing import FakeMachines
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 from tests.unit.commands.world import World
 from tests.unit.phases.orders import Player, cluster
 
-COVERS = ("sloth/phases/machines/fallback.py", "sloth/phases/machines/preflight.py", "sloth/phases/machines/purchase.py")
+COVERS = (
+    "sloth/phases/machines/no_capacity_fallback.py",
+    "sloth/phases/machines/choose_cloud_placements.py",
+    "sloth/phases/machines/announce_costs.py",
+)
 
 SPEC = spec(pool("cp"), pool("work"), size=["small", "big"], location=["north", "south"])
 FULL = MachinesError("cloud/capacity", "no capacity available", hint="sloth up")

@@ -2,13 +2,13 @@
 
 import pytest
 
-from sloth.cluster.command_requirements import PLAN
+from sloth.cluster.up_and_plan_requirements import PLAN
 from sloth.config.load import load_recorded_spec
 from sloth.errors import ConnectError
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import state_of
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.load_spec_and_state import state_of
+from sloth.runtime.run_context import run_context
 
 
 @pytest.mark.parametrize(
@@ -21,7 +21,7 @@ from sloth.runtime.spec import state_of
     ],
 )
 def test_unreachable_node_at_cloud_names_admitted_sources(tmp_path, monkeypatch, node, admitted, named):
-    monkeypatch.setattr("sloth.runtime.context.prepare_deliveries", lambda *_: {})
+    monkeypatch.setattr("sloth.runtime.run_context.prepare_deliveries", lambda *_: {})
     spec = {"pools": [{"name": "a", "role": "control-plane"}], "access": {"ssh": [admitted]}}
     loaded, options = load_recorded_spec({"metadata": {"name": "demo"}, "spec": spec}), Options(state_dir=tmp_path)
     state = state_of(options, "demo")

@@ -6,7 +6,7 @@ from sloth import registry
 from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.model.spec import AccessSpec, AddonSpec, ClusterSpec, OpenPort, PoolSpec
 
-COVERS = ("sloth/contracts/cloud_limits.py",)
+COVERS = ("sloth/contracts/validate_cloud_limits.py",)
 
 
 def codes(name, *, size=100, volume="data", cluster="shop", ports=(), **options):

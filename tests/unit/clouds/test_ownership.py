@@ -6,12 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.cluster_id import ensure_cluster_identity, get_cluster_id, predates_cluster_id
-from sloth.model.created_resources import CreatedResources, read_created_resources, with_created_resources
-from sloth.model.dns_records import NamePlan
-from sloth.model.node import Machine
-from sloth.model.ownership import (
+from sloth.model.api_dns_record_types import NamePlan
+from sloth.model.cloud_plugin_types import FOREIGN_ID, Found
+from sloth.model.cloud_resource_ownership import (
     Deletion,
     Evidence,
     classify_by_owner,
@@ -20,10 +17,13 @@ from sloth.model.ownership import (
     matches_declared_resource,
     matches_kubernetes_handle,
 )
-from sloth.model.record import Record
-from sloth.runtime.logins import generate_mesh_seed
+from sloth.model.cluster_id import ensure_cluster_identity, get_cluster_id, predates_cluster_id
+from sloth.model.created_resources import CreatedResources, read_created_resources, with_created_resources
+from sloth.model.node import Machine
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.build_ssh_logins import generate_mesh_seed
 
-COVERS = ("sloth/model/ownership.py", "sloth/model/created_resources.py", "sloth/model/cluster_id.py")
+COVERS = ("sloth/model/cloud_resource_ownership.py", "sloth/model/created_resources.py", "sloth/model/cluster_id.py")
 
 
 def thing(kind, ident, **more):

@@ -6,18 +6,23 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.placement import choose_placements
-from sloth.clouds.prices import make_bill_item
+from sloth.clouds.bill_items_and_substitute_size import make_bill_item
+from sloth.clouds.choose_size_location_image import choose_placements
 from sloth.engine.outdated_plan import list_plan_differences
-from sloth.model.cloud import PriceList, Size, Wanted
+from sloth.model.cloud_plugin_types import PriceList, Size, Wanted
 from sloth.model.cost_estimate import Bill, BillItem
 from sloth.model.spec import ClusterSpec
-from sloth.runtime import price_list
+from sloth.runtime import fetch_cloud_prices
 from tests.clouds import fakes
 from tests.clouds.fakes import rest
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 
-COVERS = ("sloth/cluster/cost_estimate.py", "sloth/model/cost_estimate.py", "sloth/model/money.py", "sloth/runtime/price_list.py")
+COVERS = (
+    "sloth/cluster/cost_estimate.py",
+    "sloth/model/cost_estimate.py",
+    "sloth/model/money.py",
+    "sloth/runtime/fetch_cloud_prices.py",
+)
 
 
 @pytest.fixture(autouse=True)
@@ -28,7 +33,7 @@ def tokens(monkeypatch):
 
 def find(cloud, size="cx33", location="fsn1", **more):
     wanted = Wanted(sizes=(size,), locations=(location,), images=())
-    return price_list.find_prices(registry.provider(cloud), ClusterSpec(name="shop"), wanted, **more)
+    return fetch_cloud_prices.find_prices(registry.provider(cloud), ClusterSpec(name="shop"), wanted, **more)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +61,7 @@ def test_googles_list_gets_the_engines_token(monkeypatch):
         sku = {"serviceRegions": ["europe-west3"], "pricingInfo": [rate]}
         return {"skus": [{**sku, "description": f"E2 Instance {part} running in Frankfurt"} for part in ("Core", "Ram")]}
 
-    monkeypatch.setattr(price_list, "_download_json", download)
+    monkeypatch.setattr(fetch_cloud_prices, "_download_json", download)
     machine = ("e2-standard-2", "europe-west3-a")
     assert find("gcp", *machine, log_in=lambda: "of-the-engine").quote(*machine) == {"price": 73, "currency": "USD"}
 
@@ -64,14 +69,14 @@ def test_googles_list_gets_the_engines_token(monkeypatch):
 @pytest.mark.parametrize("cloud", ["hcloud", "digitalocean", "linode", "vultr", "aws", "azure"])
 @pytest.mark.parametrize("answer", [None, [], "<html>"])
 def test_an_odd_answer_is_an_unknown_price(monkeypatch, cloud, answer):
-    monkeypatch.setattr(price_list, "_download_json", lambda *_: answer)
+    monkeypatch.setattr(fetch_cloud_prices, "_download_json", lambda *_: answer)
     prices = find(cloud)
     assert "unexpected response" in prices.failure and prices.quote("cx33", "fsn1") == {}
 
 
 def test_a_silent_list_is_waited_for_once(monkeypatch):
     end = threading.Event()
-    monkeypatch.setattr(price_list, "_download_json", lambda *_: end.wait())
+    monkeypatch.setattr(fetch_cloud_prices, "_download_json", lambda *_: end.wait())
     monkeypatch.setattr(type(registry.provider("azure")), "price_wait", 0.01)
     first = find("azure")
     end.set()
@@ -84,7 +89,7 @@ def test_a_silent_list_is_waited_for_once(monkeypatch):
 )
 def test_the_token_goes_to_no_doubtful_address(monkeypatch, variable, value, reason):
     asked = []
-    monkeypatch.setattr(price_list, "_download_json", lambda url, headers: asked.append(url))
+    monkeypatch.setattr(fetch_cloud_prices, "_download_json", lambda url, headers: asked.append(url))
     monkeypatch.setenv(variable, value)
     assert reason in find("hcloud").failure and not asked
 

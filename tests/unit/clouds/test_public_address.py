@@ -6,8 +6,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
-from sloth.clouds import public_address
-from sloth.clouds.public_address import SERVICES, ask
+from sloth.clouds import detect_own_public_ip
+from sloth.clouds.detect_own_public_ip import SERVICES, ask
 from sloth.errors import ConfigError
 
 
@@ -84,11 +84,11 @@ def test_offline_says_what_to_write():
 
 def test_it_is_asked_once_in_a_run(monkeypatch):
     asked = []
-    monkeypatch.setattr(public_address, "ask", lambda urls: asked.append(urls) or "1.1.1.7/32")
-    public_address.public_address.cache_clear()
+    monkeypatch.setattr(detect_own_public_ip, "ask", lambda urls: asked.append(urls) or "1.1.1.7/32")
+    detect_own_public_ip.public_address.cache_clear()
     try:
-        assert {public_address.public_address() for _ in range(3)} == {"1.1.1.7/32"}
+        assert {detect_own_public_ip.public_address() for _ in range(3)} == {"1.1.1.7/32"}
     finally:
-        public_address.public_address.cache_clear()
+        detect_own_public_ip.public_address.cache_clear()
     assert asked == [SERVICES]
     assert all(url.startswith("https://") for url in SERVICES)

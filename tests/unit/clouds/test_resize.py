@@ -6,20 +6,24 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.resize import PoolSizes, resize_placement
+from sloth.clouds.decide_machine_and_disk_sizes import PoolSizes, resize_placement
 from sloth.model.disk_sizes import MeasuredSizes, Sizing, is_disk_growth_requested, list_disks
-from sloth.model.facts import Untouched
-from sloth.model.phase import Each, MeasureMachines, Say, SurveyMachines
+from sloth.model.node_inspection_facts import Untouched
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Each, MeasureMachines, Say, SurveyMachines
 from sloth.model.plan import Plan
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.model.step import Result
 from sloth.phases.machines.create import Machines
-from sloth.phases.machines.file_systems import GrowFileSystems
-from sloth.phases.machines.sizes import save_new_sizes
+from sloth.phases.machines.grow_file_systems import GrowFileSystems
+from sloth.phases.machines.track_size_changes import save_new_sizes
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Player, cluster, lease
 
-COVERS = ("sloth/phases/machines/sizes.py", "sloth/phases/machines/file_systems.py", "sloth/model/disk_sizes.py")
+COVERS = (
+    "sloth/phases/machines/track_size_changes.py",
+    "sloth/phases/machines/grow_file_systems.py",
+    "sloth/model/disk_sizes.py",
+)
 
 
 def volumes(size):

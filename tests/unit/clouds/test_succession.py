@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.clouds.capacity_refusals import Choice
-from sloth.clouds.inherited_locations import inherit_locations, predict_locations
-from sloth.clouds.placement import PlacementHistory, choose_placements, pool_of
-from sloth.clouds.pool_matching import INHERITED
+from sloth.clouds.choose_size_location_image import PlacementHistory, choose_placements, pool_of
+from sloth.clouds.inherit_predecessor_location import inherit_locations, predict_locations
+from sloth.clouds.match_pool_to_catalogue import INHERITED
 from sloth.model.node import Lease
 from sloth.model.pending_change import PendingChange
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 
 POOLS = (pool("work"), pool("next"), pool("narrow", location="c"), pool("cp", role="control-plane"))

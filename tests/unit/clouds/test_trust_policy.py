@@ -6,7 +6,7 @@ import pytest
 
 from sloth.api import with_trust_limits
 from sloth.model.cloud_drift import Marks
-from sloth.pulumi.drift import Policy, find_tolerated_drift
+from sloth.pulumi.decide_which_drift_to_undo import Policy, find_tolerated_drift
 from sloth.pulumi.preserve_external_values import add_kept_to_properties
 from sloth.pulumi.property_ownership import remove_kept_from_inputs
 from tests.clouds.test_kept import declare

@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.clouds.placement import choose_placements, undersized_node_notes
+from sloth.clouds.choose_size_location_image import choose_placements, undersized_node_notes
 from sloth.config.load import load
-from sloth.config.rules.images import is_unsupported_image
+from sloth.config.rules.refuse_unsupported_os_images import is_unsupported_image
 from sloth.errors import ConfigError
-from sloth.model.cloud import Size
+from sloth.model.cloud_plugin_types import Size
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 
-COVERS = ("sloth/config/rules/images.py",)
+COVERS = ("sloth/config/rules/refuse_unsupported_os_images.py",)
 
 UNSUPPORTED = [
     "rocky-9", "rockylinux-9-x64", "linode/almalinux9", "centos-stream-10", "Fedora 41 x64", "cos-cloud/cos-stable",

@@ -10,10 +10,10 @@ import pytest
 import yaml
 
 from sloth.clouds.user_data import MAX_USER_DATA_BYTES, filesystem_label, host_key, read_template, render_user_data
-from sloth.model.cloud import NatRoute, Volume
+from sloth.model.cloud_plugin_types import NatRoute, Volume
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
-from sloth.runtime.logins import generate_ssh_key
+from sloth.runtime.build_ssh_logins import generate_ssh_key
 
 COVERS = ("templates/cloud",)
 

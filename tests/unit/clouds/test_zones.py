@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.model.outage import Join
+from sloth.model.predicted_outage_types import Join
 from sloth.phases.nodes.zone_guard import refuse_stranded_disks
 from tests.assistant.unit.test_maintenance import GPU, NEW, REMOVE, REPLACE, bound, node, predict
 
-COVERS = ("sloth/phases/nodes/zone_guard.py", "sloth/analytics/zonal_disks.py")
+COVERS = ("sloth/phases/nodes/zone_guard.py", "sloth/analytics/find_pods_pinned_by_zonal_disks.py")
 
 ZONE, REGION = "topology.kubernetes.io/zone", "topology.kubernetes.io/region"
 DRIVERS = {  # the driver's label -> the disk's location, another one, and their region

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.contracts.cloud import Abilities, Cloud, Sdk
-from sloth.model.cloud import Catalogue, Size
+from sloth.contracts.cloud_plugin_base import Abilities, Cloud, Sdk
+from sloth.model.cloud_plugin_types import Catalogue, Size
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 

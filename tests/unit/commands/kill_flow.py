@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from tests.unit.commands.world import World, lost
 
 NODES = {"cp-1", "cp-2", "cp-3", "work-1"}

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.operations.recover.actions import recover_cluster
 from tests.unit.commands.restore_flow import ASIDE, DATA, MEMBER, SERVERS, Saving, _halt
 from tests.unit.commands.toy import ADMIN

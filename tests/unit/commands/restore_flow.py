@@ -17,12 +17,12 @@ import pytest
 from sloth import registry
 from sloth.backup.scripts import LIST_SENT, RESTORE
 from sloth.backup.state_entries import get_last_result, get_unfinished_restore, with_keys
-from sloth.cluster.up_action import bring_up
-from sloth.etcd.access import EtcdAccess
-from sloth.model.step import Do
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.model.node_step_types import Do
 from sloth.operations.backup.action_restore import restore_backup
 from sloth.operations.backup.phase_restore import RESTORED_MARKER
-from sloth.runtime import api_transport
+from sloth.runtime import kube_transport_for_phases
 from tests.backup_job import COMMANDS, BackupJob
 from tests.unit.backup.material import Site, keys
 from tests.unit.commands.toy import ADMIN, Toy
@@ -147,7 +147,7 @@ class RestoringWorld(World):
     def job(self):
         """Start the real programs for volumes, for a test without a `BackupJob` of its own. cp-1 is the `Site` in `site`."""
         site = SimpleNamespace(root=self.directory / "site")
-        api = api_transport.KubeTransport(None).open(None, ()).client
+        api = kube_transport_for_phases.KubeTransport(None).open(None, ()).client
         job = BackupJob(self.directory, site, api, SimpleNamespace(callback=atexit.register), self._patch)
         job.lasting = set(site.root.glob("own/*"))
         execute = Server.execute

@@ -7,12 +7,12 @@ import shutil
 
 import pytest
 
-from sloth.artifacts.upstream import Upstream
+from sloth.artifacts.download_upstream_releases import Upstream
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import MachinesError, UsageError
-from sloth.model.artifact import Need
-from sloth.model.step import Put
+from sloth.model.node_binary_and_image_types import Need
+from sloth.model.node_step_types import Put
 from sloth.operations.mirror.actions import create_mirror
 from sloth.operations.upgrade.actions import apply_upgrade
 from sloth.state import record_json
@@ -22,9 +22,9 @@ from tests.unit.commands.toy_upgrade import NEW, OLD, UpgradableToy, UpgradeWorl
 from tests.unit.commands.world import ToyProvider
 
 COVERS = (
-    "sloth/phases/machines/architectures.py",
-    "sloth/runtime/architectures.py",
-    "sloth/runtime/artifacts.py",
+    "sloth/phases/machines/fetch_artifacts_for_cpu_arch.py",
+    "sloth/runtime/detect_cpu_architectures.py",
+    "sloth/runtime/fetch_node_artifacts.py",
     "sloth/model/architecture.py",
 )
 

@@ -20,8 +20,7 @@ from sloth.backup.catalogue import (
     mark_verified,
     open_backup_location,
 )
-from sloth.backup.keys import generate_backup_keys
-from sloth.backup.lineage import Lineages
+from sloth.backup.generate_keys_and_sign import generate_backup_keys
 from sloth.backup.location_cache import Seen
 from sloth.backup.names import ARCHIVE, MANIFEST, VERIFIED, parse_backup_time
 from sloth.backup.state_entries import (
@@ -34,20 +33,21 @@ from sloth.backup.state_entries import (
     with_last_result,
 )
 from sloth.backup.storage import DirectoryLocation
+from sloth.backup.track_restore_lineage import Lineages
 from sloth.errors import KubernetesError, StateError, StepError, UsageError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.common_command_options import Options
 from sloth.model.node import Lease
-from sloth.model.options import Options
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec, PoolSpec
 from sloth.model.text_formatting import format_timestamp
 from sloth.operations.backup import action_prune
 from sloth.operations.backup.action_restore import _back_up_current_data, _choose_restore, restore_backup
 from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.operations.backup.restore_risks import _confirm_restore
-from sloth.operations.backup.transfer import download_backup, open_backup, read_secret_keys
-from sloth.runtime.terminal_user import with_terminal_user
+from sloth.operations.backup.transfer_and_decrypt import download_backup, open_backup, read_secret_keys
+from sloth.runtime.terminal_prompts_and_progress import with_terminal_user
 from tests.answers import answer_questions
 from tests.unit.backup.material import Site, keys
 
@@ -58,14 +58,14 @@ COVERS = (
     "sloth/operations/backup/action_restore.py",
     "sloth/operations/backup/restore_risks.py",
     "sloth/operations/backup/action_verify.py",
-    "sloth/operations/backup/transfer.py",
+    "sloth/operations/backup/transfer_and_decrypt.py",
     "sloth/operations/backup/flow.py",
     "sloth/operations/backup/phase_create.py",
     "sloth/backup/catalogue.py",
-    "sloth/backup/keys.py",
+    "sloth/backup/generate_keys_and_sign.py",
     "sloth/backup/location_cache.py",
     "sloth/backup/manifest_trust.py",
-    "sloth/runtime/backup_files.py",
+    "sloth/runtime/open_backup_files.py",
 )
 
 RECORD = with_keys(Record(cluster="shop"), keys())

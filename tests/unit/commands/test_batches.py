@@ -9,8 +9,8 @@ from sloth.cluster.change.batches import plan_batches
 from sloth.cluster.change.pending import with_request, without_deleted_nodes
 from sloth.cluster.change.request import Request
 from sloth.config.load import load_recorded_spec
-from sloth.model.record import Record
-from sloth.phases.plan import plan_node_changes
+from sloth.model.saved_cluster_state import Record
+from sloth.phases.plan_node_changes import plan_node_changes
 
 COVERS = ("sloth/cluster/change/batches.py", "sloth/cluster/change/pending.py", "sloth/cluster/change/request.py")
 

@@ -9,21 +9,21 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.state_entries import get_keyring
-from sloth.cluster.down_action import take_down
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.errors import KubernetesError, UsageError
 from sloth.operations.backup.action_list import list_backups
 from sloth.operations.backup.action_restore import restore_backup
 from sloth.operations.state.actions import export_record, import_backup_keys, list_clusters, list_versions
-from sloth.runtime.spec import list_cluster_names
+from sloth.runtime.load_spec_and_state import list_cluster_names
 from tests.unit.commands import restore_flow
 from tests.unit.commands.restore_flow import DATA
 
 COVERS = (
-    "sloth/cluster/down_action.py",
+    "sloth/cluster/delete_cluster.py",
     "sloth/backup/state_entries.py",
     "sloth/operations/state/actions.py",
-    "sloth/operations/state/undecryptable_record.py",
+    "sloth/operations/state/preserve_undecryptable_state.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/runtime/backup_export.py",
 )

@@ -5,19 +5,19 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster import down_action
-from sloth.cluster.up_action import bring_up
+from sloth.cluster import delete_cluster
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import UsageError
-from sloth.model.command_needs import Command
+from sloth.model.command_preconditions import Command
+from sloth.model.node_step_types import Result
 from sloth.model.spec import HostSpec
-from sloth.model.step import Result
-from sloth.node_setup.host_inventory import FOLDER, format_owner_line
+from sloth.node_setup.track_and_undo_host_changes import FOLDER, format_owner_line
 from sloth.phases.find_machines import Survey
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import run_context
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/cluster/down_action.py", "sloth/phases/hosts/inventory.py")
+COVERS = ("sloth/cluster/delete_cluster.py", "sloth/phases/hosts/record_changes_for_undo.py")
 
 OURS = "made /etc/sloth\npackage wireguard-tools\nreinstalled haproxy\nstage mesh\n"
 
@@ -50,10 +50,10 @@ def test_question_names_the_packages_of_our_hosts(tmp_path, monkeypatch):
     machines = [replace(machine, existing=True) for machine in world.machines.survey()]
     monkeypatch.setattr(world.machines, "survey", lambda: machines)
     pools = tuple(replace(pool, hosts=(HostSpec(name="1", address="127.0.0.1"),)) for pool in loaded.spec.pools)
-    monkeypatch.setattr(down_action, "load_selected_spec", lambda _: replace(loaded, spec=replace(loaded.spec, pools=pools)))
+    monkeypatch.setattr(delete_cluster, "load_selected_spec", lambda _: replace(loaded, spec=replace(loaded.spec, pools=pools)))
 
     with pytest.raises(UsageError) as caught:
-        down_action.take_down(world.options, yes=False)
+        delete_cluster.take_down(world.options, yes=False)
     assert caught.value.detail.endswith(
         "in use:\n  cp-1, work-1: haproxy nfs-common wireguard-tools\n  work-3: unknown, no response"
     )

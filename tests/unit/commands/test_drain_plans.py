@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.analytics.cluster_snapshot import Node, Pod, Snapshot
 from sloth.analytics.drain_planner import DrainPlanner
-from sloth.kube.workloads.owners import Key
+from sloth.analytics.node_and_pod_model import Node, Pod, Snapshot
+from sloth.kube.workloads.find_pod_workload import Key
 
 COVERS = ("sloth/analytics/drain_planner.py", "sloth/phases/nodes/temporary_drain.py")
 

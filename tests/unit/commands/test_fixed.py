@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.cluster.down_action import take_down
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, SlothError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.kubernetes.immutable_fields import list_setting_change_warnings
 from tests.unit.commands.world import World
 
@@ -52,7 +52,7 @@ def test_a_running_cluster_keeps_it(world, field):
 @pytest.mark.parametrize("field", FIXED)
 def test_so_does_one_whose_first_run_was_cut_off_after_it_was_founded(world, field, monkeypatch):
     monkeypatch.setattr(
-        "sloth.phases.kubernetes.workers.Workers.run", lambda *_: (_ for _ in ()).throw(SlothError("run/x", "off", hint="x"))
+        "sloth.phases.kubernetes.join_workers.Workers.run", lambda *_: (_ for _ in ()).throw(SlothError("run/x", "off", hint="x"))
     )
     with pytest.raises(SlothError):
         bring_up(world.options, yes=True)

@@ -3,9 +3,9 @@
 import pytest
 
 from sloth import registry
-from sloth.cluster.down_action import take_down
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.fleet.spec_source import choose_spec_source
 from sloth.operations.backup.action_restore import restore_backup
 from sloth.operations.upgrade.actions import apply_upgrade

@@ -9,13 +9,13 @@ from tests.unit.commands import kill_flow
 from tests.unit.engine.kill_harness import killed_run, moments, whole_run
 
 COVERS = (
-    "sloth/cluster/up.py",
-    "sloth/cluster/up_action.py",
-    "sloth/engine/runner.py",
-    "sloth/phases/leases.py",
-    "sloth/phases/connect.py",
+    "sloth/cluster/up_phases.py",
+    "sloth/cluster/create_or_update_cluster.py",
+    "sloth/engine/phase_runner.py",
+    "sloth/phases/assign_node_names_and_addresses.py",
+    "sloth/phases/log_in_and_rotate_host_keys.py",
     "sloth/phases/completion_marker.py",
-    "sloth/runtime/earlier_runs.py",
+    "sloth/runtime/clean_up_earlier_runs.py",
 )
 
 # Measured lines of killed processes are lost anyway, and measuring makes this three times slower.

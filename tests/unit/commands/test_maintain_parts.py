@@ -11,35 +11,35 @@ from typer.testing import CliRunner
 from sloth.artifacts.lock_file import read_lock
 from sloth.cli.main import app
 from sloth.config.load import load, load_recorded_spec
+from sloth.config.read_urls_and_ca_certificates import read_webhook_url
 from sloth.config.rules.maintenance import warn_of_ineffective_fields
 from sloth.config.starter_specs import render_starter_spec
-from sloth.config.urls_and_certificates import read_webhook_url
 from sloth.errors import SlothError
 from sloth.health.maintenance import PROBE
-from sloth.model.artifact import Artifact, Need
-from sloth.model.cron import find_next_run, list_runs_before
-from sloth.model.facts import Facts
+from sloth.model.cron_to_systemd_calendar import find_next_run, list_runs_before
 from sloth.model.maintenance_state import MaintenanceState, parse_newest_state
-from sloth.model.record import Record
-from sloth.operations.maintenance.phase_etcd import require_disk_space
-from sloth.operations.maintenance.problems import group_findings, queue_resolved_problems
+from sloth.model.node_binary_and_image_types import Artifact, Need
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.maintenance.phase_etcd_backup_and_defrag import require_disk_space
 from sloth.operations.maintenance.run import _WRITE
-from sloth.operations.maintenance.webhook import compose_message, send_message
-from sloth.runtime.cluster_pins import with_cluster_pins
-from sloth.runtime.lock_file import lock_path
+from sloth.operations.maintenance.select_problems_to_notify import group_findings, queue_resolved_problems
+from sloth.operations.maintenance.send_webhook_notifications import compose_message, send_message
+from sloth.runtime.find_version_lock_file import lock_path
+from sloth.runtime.keep_lock_pins_in_state import with_cluster_pins
 from tests.degraded_cluster.maintenance import NOTIFY, TOPIC, serve_webhook
 from tests.unit.commands.world import SPEC
 from tests.unit.health.views import healthy_view, told_by_all
 
 COVERS = (
     "sloth/operations/maintenance",
-    "sloth/operations/maintenance/window.py",
+    "sloth/operations/maintenance/schedule_window_jobs.py",
     "sloth/config/rules/maintenance.py",
     "sloth/health/maintenance.py",
-    "sloth/model/cron.py",
+    "sloth/model/cron_to_systemd_calendar.py",
     "sloth/model/maintenance_state.py",
-    "sloth/runtime/cluster_pins.py",
-    "sloth/runtime/lock_file.py",
+    "sloth/runtime/keep_lock_pins_in_state.py",
+    "sloth/runtime/find_version_lock_file.py",
 )
 
 

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster import host_data_loss
-from sloth.cluster.down_action import take_down
-from sloth.cluster.up_action import bring_up
+from sloth.cluster import describe_host_data_loss
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.operations.nodes.action_add_remove import remove_nodes
 from tests.unit.commands import restore_flow
 
-COVERS = ("sloth/cluster/host_data_loss.py",)
+COVERS = ("sloth/cluster/describe_host_data_loss.py",)
 
 ACTIONS = {
     "down": lambda options: take_down(options, yes=True),
@@ -22,13 +22,13 @@ ACTIONS = {
 @pytest.mark.parametrize("action", ACTIONS)
 def test_the_note_comes_once_while_the_node_is_still_there(tmp_path, monkeypatch, capsys, action):
     world = restore_flow.standing(tmp_path, monkeypatch)
-    describe = host_data_loss.describe_node_data
+    describe = describe_host_data_loss.describe_node_data
     assert describe(world.state.load(), ["work-1"]) == ""
 
     def describe_as_host(record, names):
         leases = tuple(replace(lease, ordinal=0) if lease.name == "work-1" else lease for lease in record.leases)
         return describe(replace(record, leases=leases), names) if "work-1" in world.living() else ""
 
-    monkeypatch.setattr(host_data_loss, "describe_node_data", describe_as_host)
+    monkeypatch.setattr(describe_host_data_loss, "describe_node_data", describe_as_host)
     ACTIONS[action](world.options)
     assert capsys.readouterr().err.count("\n  On work-1, the data") == 1  # a warning would begin with its mark

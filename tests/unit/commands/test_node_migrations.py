@@ -5,17 +5,17 @@ from functools import partial
 
 import pytest
 
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import ManyErrors, SlothError
-from sloth.node_setup.migrations.early_filter import EARLY_FILTER
-from sloth.node_setup.migrations.outdated_dns import OUTDATED_DNS
+from sloth.node_setup.migrations.remove_old_ebpf_filter import EARLY_FILTER
+from sloth.node_setup.migrations.restart_coredns import OUTDATED_DNS
 from tests.unit.commands import toy
 from tests.unit.commands.world import World
 
 COVERS = (
     "sloth/node_setup/migrations",
-    "sloth/phases/migrate_nodes.py",
+    "sloth/phases/run_node_setup_migrations.py",
 )
 
 

@@ -7,27 +7,27 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.backup.state_entries import UnfinishedRestore, with_unfinished_restore
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import KubernetesError, UsageError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.certificates.actions import check_certificates, rotate_keys
 from sloth.operations.health.actions import show_health, show_status
 from sloth.operations.health.command import watch_checks
 from sloth.operations.health.drift_action import show_drift
 from sloth.operations.recover.actions import recover_cluster
-from sloth.runtime.spec import state_of
+from sloth.runtime.load_spec_and_state import state_of
 from tests.unit.commands.world import World
 
 COVERS = (
     "sloth/operations/health",
     "sloth/operations/recover",
     "sloth/operations/certificates",
-    "sloth/health/outcome.py",
-    "sloth/runtime/health_view.py",
+    "sloth/health/report_to_exit_code.py",
+    "sloth/runtime/gather_health_facts.py",
     "sloth/phases/certificates/renew.py",
     "sloth/phases/mesh/key.py",
     "sloth/model/drift.py",
-    "sloth/certificates/pod_tokens.py",
+    "sloth/certificates/renew_pod_tokens_on_node.py",
     "sloth/state/rekey.py",
 )
 
@@ -279,7 +279,7 @@ def test_json_and_people_see_the_same(world, capsys):
 
 
 def test_hints_are_said_once_each(capsys):
-    from sloth.operations.health.table import show_problems
+    from sloth.operations.health.print_command_output import show_problems
 
     said = []
     console = SimpleNamespace(is_terminal=False, print=lambda *words, **_: said.append(" ".join(map(str, words))))

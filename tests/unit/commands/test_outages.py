@@ -3,20 +3,20 @@
 import pytest
 
 from sloth.errors import UsageError
-from sloth.fleet.preview import OUTAGE, build_plan_view
+from sloth.fleet.unified_plan_view import OUTAGE, build_plan_view
 from sloth.operations.certificates.actions import rotate_keys
 from sloth.operations.nodes.update.actions import update_nodes
-from sloth.operations.nodes.update.request import Request
+from sloth.operations.nodes.update.options_and_node_selection import Request
 from sloth.operations.upgrade.actions import apply_upgrade, show_plan
 from tests.unit.commands import toy_api
 from tests.unit.commands.toy_update import create
 from tests.unit.commands.upgrade_flow import world_at_old
 
 COVERS = (
-    "sloth/runtime/outages.py",
-    "sloth/operations/upgrade/phase_outage.py",
-    "sloth/operations/certificates/phase_outage.py",
-    "sloth/model/outage.py",
+    "sloth/runtime/predict_workload_outages.py",
+    "sloth/operations/upgrade/phase_predict_outage.py",
+    "sloth/operations/certificates/phase_predict_rotation_outage.py",
+    "sloth/model/predicted_outage_types.py",
 )
 
 PODS = [["shop", "db-0", "work-2", "db", "StatefulSet/db"]]

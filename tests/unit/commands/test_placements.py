@@ -4,20 +4,20 @@ import json
 
 import pytest
 
-from sloth.cluster.down_action import take_down
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, UsageError
-from sloth.model.cloud import Found
+from sloth.model.cloud_plugin_types import Found
 from sloth.testing import FakeMachines
 from tests.unit.commands.world import World
 
 COVERS = (
-    "sloth/phases/machines/preflight.py",
+    "sloth/phases/machines/choose_cloud_placements.py",
     "sloth/phases/machines/create.py",
-    "sloth/phases/machines/protection.py",
-    "sloth/clouds/protection.py",
-    "sloth/cluster/change/review.py",
+    "sloth/phases/machines/check_deletion_protection.py",
+    "sloth/clouds/enforce_deletion_protection.py",
+    "sloth/cluster/change/pre_change_safety_review.py",
     "sloth/cluster/data_loss_consent.py",
 )
 

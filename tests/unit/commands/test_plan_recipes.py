@@ -6,7 +6,7 @@ from sloth.cluster.plan_action import show_plan
 from sloth.errors import MachinesError
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/runtime/artifacts.py", "sloth/cluster/plan_action.py")
+COVERS = ("sloth/runtime/fetch_node_artifacts.py", "sloth/cluster/plan_action.py")
 
 
 def test_addon_that_cannot_be_built_fails_the_plan(tmp_path, monkeypatch):

@@ -9,8 +9,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.model.lock_wait import LockWait
 from sloth.model.secret import known_values
@@ -18,10 +18,10 @@ from tests.unit.commands.world import World, journal
 
 COVERS = (
     "sloth/cluster/plan_file.py",
-    "sloth/cluster/target_filter.py",
+    "sloth/cluster/limit_up_to_target_nodes.py",
     "sloth/cluster/plan_action.py",
     "sloth/cluster/dry_run.py",
-    "sloth/cluster/up_action.py",
+    "sloth/cluster/create_or_update_cluster.py",
     "sloth/engine/outdated_plan.py",
     "sloth/model/up_plan.py",
 )

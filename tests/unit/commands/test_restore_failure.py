@@ -8,14 +8,14 @@ import pytest
 from sloth import registry
 from sloth.backup.rollback import get_rollback_point
 from sloth.backup.state_entries import get_unfinished_restore, revision_bump
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.model.encryption import create_initial_encryption
+from sloth.model.kubernetes_version_rules import format_minor_version
 from sloth.model.node_restore_layout import NodeState
+from sloth.model.node_step_types import Do, Result, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Do, Result, Wait
-from sloth.model.versions import format_minor_version
-from sloth.operations.backup import action_restore, lost_cluster, phase_etcd_version
+from sloth.model.secrets_at_rest_key_rotation import create_initial_encryption
+from sloth.operations.backup import action_restore, phase_prevent_etcd_downgrade, prepare_lost_cluster_restore
 from sloth.operations.backup.action_restore import restore_backup
 from sloth.operations.backup.phase_roll_back import RESTORED_MARKER
 from tests.unit.commands import restore_flow, toy
@@ -27,10 +27,10 @@ COVERS = (
     "sloth/operations/backup/phase_restore.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/operations/backup/restore_flow.py",
-    "sloth/operations/backup/lost_cluster.py",
-    "sloth/operations/backup/phase_etcd_version.py",
+    "sloth/operations/backup/prepare_lost_cluster_restore.py",
+    "sloth/operations/backup/phase_prevent_etcd_downgrade.py",
     "sloth/backup/rollback.py",
-    "sloth/backup/aside.py",
+    "sloth/backup/move_node_data_aside.py",
 )
 
 UNDONE = "the old data is back and started"
@@ -211,7 +211,7 @@ def test_revisions_that_go_back_are_reported(world, monkeypatch, capsys, raises)
 def test_a_log_that_would_be_replayed_over_the_restored_data_is_refused(world, monkeypatch, survivor):
     loaded = action_restore.load(world.options)
     kubernetes = replace(loaded.spec.kubernetes, args={"etcd": {"wal-dir": "/mnt/wal"}})
-    for module in (action_restore, lost_cluster):
+    for module in (action_restore, prepare_lost_cluster_restore):
         monkeypatch.setattr(module, "load", lambda _: replace(loaded, spec=replace(loaded.spec, kubernetes=kubernetes)))
     with pytest.raises(SlothError) as caught:
         restore_backup(world.options, "", survivor=survivor, yes=True)
@@ -236,7 +236,7 @@ def test_a_dead_cluster_keeps_its_newer_release(world, monkeypatch, is_allowed):
     for name in SERVERS:
         world.host(name).files.pop(API, None)
     monkeypatch.setattr(
-        phase_etcd_version, "find_etcd_downgrades", lambda cluster: {} if cluster.version == newer else {"cp-1": newer}
+        phase_prevent_etcd_downgrade, "find_etcd_downgrades", lambda cluster: {} if cluster.version == newer else {"cp-1": newer}
     )
     if is_allowed:
         restore(world)

@@ -6,9 +6,9 @@ import pytest
 
 from sloth import registry
 from sloth.cluster import plan_action
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.dry_run import dry_run_up
-from sloth.cluster.up_action import bring_up
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
 from tests.unit.commands.world import World
 
 COVERS = ("sloth/cluster/dry_run.py",)

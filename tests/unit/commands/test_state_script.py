@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from types import SimpleNamespace
 
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 from sloth.node_setup.state_copy import Caller, Head, parse_report
 from sloth.phases.completion_marker import FOLDER as STAMPS
 from tests.unit.commands import toy_state

@@ -9,10 +9,10 @@ from tests.unit.commands import restore_flow
 from tests.unit.commands.test_upgrade import READS
 
 COVERS = (
-    "sloth/operations/backup/phase_quorum_check.py",
+    "sloth/operations/backup/phase_check_survivor_quorum.py",
     "sloth/operations/backup/action_restore.py",
     "sloth/etcd/quorum.py",
-    "sloth/etcd/steps.py",
+    "sloth/etcd/member_and_snapshot_steps.py",
 )
 
 

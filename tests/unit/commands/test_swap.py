@@ -4,20 +4,20 @@ import re
 
 import pytest
 
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, ManyErrors, SlothError
 from sloth.operations.nodes.action_add_remove import replace_nodes
 from tests.unit.commands.world import World
 
 COVERS = (
-    "sloth/phases/nodes/old_nodes.py",
+    "sloth/phases/nodes/keep_until_replaced.py",
     "sloth/phases/nodes/await_replacements.py",
     "sloth/phases/machines/remove_first_advice.py",
     "sloth/phases/nodes/remove.py",
-    "sloth/phases/leaving_nodes.py",
+    "sloth/phases/connect_to_leaving_nodes.py",
     "sloth/cluster/change",
-    "sloth/cluster/remove_first.py",
+    "sloth/cluster/remove_first_phases.py",
 )
 
 RENAME = ("name: work,", "name: big,")

@@ -6,13 +6,13 @@ import pytest
 
 from sloth.config.load import load, load_recorded_spec
 from sloth.errors import ConfigError
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.phases.plan import plan_node_changes
-from sloth.runtime.spec import load_files, state_of
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
+from sloth.phases.plan_node_changes import plan_node_changes
+from sloth.runtime.load_spec_and_state import load_files, state_of
 from tests.version_data import MINOR, NEXT
 
-COVERS = ("sloth/config/tolerated_findings.py",)
+COVERS = ("sloth/config/downgrade_errors_to_warnings.py",)
 
 OIDC = {"oidc-client-id": "shop"}
 

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.errors import StateError
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.backup.action_create import create_backup
 from sloth.operations.backup.action_restore import restore_backup
 

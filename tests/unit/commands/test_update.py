@@ -9,10 +9,10 @@ import pytest
 from sloth.errors import SlothError
 from sloth.kube.wire import Answer
 from sloth.operations.health.actions import show_health
-from sloth.operations.nodes.action_maintenance import cordon_nodes, drain_nodes
+from sloth.operations.nodes.action_cordon_drain_reboot import cordon_nodes, drain_nodes
 from sloth.operations.nodes.update.actions import abort_update, update_nodes
-from sloth.operations.nodes.update.kured import LOCK
-from sloth.operations.nodes.update.request import Request
+from sloth.operations.nodes.update.hold_kured_reboot_lock import LOCK
+from sloth.operations.nodes.update.options_and_node_selection import Request
 from tests.unit.commands import toy_api
 from tests.unit.commands.restore_flow import DATA
 from tests.unit.commands.toy_update import UpdateWorld, change, create, override
@@ -20,7 +20,7 @@ from tests.unit.commands.toy_upgrade import _look
 
 COVERS = (
     "sloth/operations/nodes/update",
-    "sloth/operations/nodes/command_update.py",
+    "sloth/operations/nodes/command_update_os.py",
     "sloth/phases/nodes/rolling",
     "sloth/node_setup/os_updates.py",
     "sloth/model/os_updates.py",

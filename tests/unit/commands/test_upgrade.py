@@ -10,25 +10,25 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.cluster.plan_action import show_plan as plan_up
-from sloth.cluster.up_action import bring_up
 from sloth.engine.adapters import Adapters
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.kube import Client
 from sloth.kube.connection import Connection
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Login, Machine
 from sloth.model.plan import Plan
-from sloth.model.record import NodeRecord, Record
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.operations.mirror.actions import create_mirror
 from sloth.operations.nodes.action_list import list_nodes
 from sloth.operations.upgrade.actions import apply_upgrade, show_plan
 from sloth.operations.upgrade.flow import apply_phases
-from sloth.phases.dependencies import Tools
-from sloth.phases.nodes.rolling.batches import RolloutSettings, resolve_rollout_settings
+from sloth.phases.injected_tools import Tools
+from sloth.phases.nodes.rolling.split_into_batches import RolloutSettings, resolve_rollout_settings
 from tests.answers import answer_questions
 from tests.fakes.state import MemoryState
 from tests.unit.commands.toy import ADMIN
@@ -40,7 +40,7 @@ COVERS = (
     "sloth/operations/upgrade",
     "sloth/phases/nodes/rolling",
     "sloth/phases/nodes/upgrade_node.py",
-    "sloth/cluster/node_versions.py",
+    "sloth/cluster/select_versions_during_upgrade.py",
 )
 
 
@@ -283,7 +283,7 @@ def test_a_distribution_that_cannot_says_so(world, monkeypatch):
 
 
 def test_the_command_line_goes_before_the_spec(world):
-    from sloth.runtime.spec import load
+    from sloth.runtime.load_spec_and_state import load
 
     loaded = load(world.options)
     assert resolve_rollout_settings(loaded.spec) == RolloutSettings(batch="2", canary=True, pause=1)
@@ -360,7 +360,7 @@ class _Answers:
         pass
 
     def run(self, steps):
-        from sloth.model.step import Result
+        from sloth.model.node_step_types import Result
 
         self.fleet.trips[self.name] += 1
         results = []

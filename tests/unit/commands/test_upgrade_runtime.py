@@ -4,18 +4,22 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.errors import SlothError, UsageError
 from sloth.model.missed_changes import UPGRADE, add_missed_change
-from sloth.model.step import Put
+from sloth.model.node_step_types import Put
 from sloth.operations.upgrade.actions import show_plan
-from sloth.runtime import runtime_patches
-from sloth.runtime.context import RunContext
+from sloth.runtime import find_containerd_runc_patches
+from sloth.runtime.run_context import RunContext
 from tests.unit.commands import toy_upgrade
 from tests.unit.commands.test_upgrade import break_at, upgrade
 from tests.unit.commands.upgrade_flow import world_at_old
 
-COVERS = ("sloth/operations/upgrade/phase_runtime.py", "sloth/operations/upgrade/actions.py", "sloth/runtime/runtime_patches.py")
+COVERS = (
+    "sloth/operations/upgrade/phase_patch_container_runtime.py",
+    "sloth/operations/upgrade/actions.py",
+    "sloth/runtime/find_containerd_runc_patches.py",
+)
 
 FILE, LISTED, PATCH = "/etc/toy.containerd", "v2.4.2", "v2.4.9"
 
@@ -40,7 +44,9 @@ class ToyWithRuntime(toy_upgrade.UpgradableToy):
 @pytest.fixture
 def world(tmp_path, monkeypatch):
     monkeypatch.setattr(toy_upgrade, "UpgradableToy", ToyWithRuntime)
-    monkeypatch.setattr(runtime_patches, "_find_patch", lambda loaded, name, current: PATCH if current == LISTED else "")
+    monkeypatch.setattr(
+        find_containerd_runc_patches, "_find_patch", lambda loaded, name, current: PATCH if current == LISTED else ""
+    )
     return world_at_old(tmp_path, monkeypatch, control=1, workers=2)
 
 

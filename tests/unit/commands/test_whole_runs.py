@@ -10,9 +10,9 @@ import yaml
 
 from sloth import registry
 from sloth.cli.kubeconfig import export_admin_kubeconfig
-from sloth.cluster.down_action import take_down
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import (
     ConfigError,
     ConnectError,
@@ -24,44 +24,44 @@ from sloth.errors import (
     StepError,
     UsageError,
 )
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.secret import known_values
 from sloth.model.spec import ClusterSpec
 from sloth.operations.health.actions import show_status
 from sloth.operations.nodes.action_list import list_nodes
-from sloth.runtime.error_report import as_failure
 from sloth.runtime.kubernetes_version import choose_cluster_version
-from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.show_errors import as_failure
 from sloth.ssh.keys import generate_key_pair
 from sloth.testing import FakeMachines
 from tests.unit.commands import toy
 from tests.unit.commands.world import World, journal, lost
 
 COVERS = (
-    "sloth/cluster/up.py",
-    "sloth/cluster/up_action.py",
-    "sloth/cluster/down.py",
-    "sloth/cluster/down_action.py",
+    "sloth/cluster/up_phases.py",
+    "sloth/cluster/create_or_update_cluster.py",
+    "sloth/cluster/down_phases.py",
+    "sloth/cluster/delete_cluster.py",
     "sloth/cluster/plan_action.py",
-    "sloth/cluster/login_phases.py",
-    "sloth/cluster/change_context.py",
+    "sloth/cluster/initial_up_and_restore_phases.py",
+    "sloth/cluster/open_node_change_context.py",
     "sloth/cluster/change",
-    "sloth/runtime/context.py",
-    "sloth/runtime/context_protocol.py",
+    "sloth/runtime/run_context.py",
+    "sloth/runtime/run_context_protocol.py",
     "sloth/runtime/spec_preflight.py",
-    "sloth/runtime/run_errors.py",
-    "sloth/runtime/counting_transport.py",
-    "sloth/runtime/machines.py",
-    "sloth/runtime/logins.py",
-    "sloth/runtime/required_secrets.py",
-    "sloth/runtime/spec_conflicts.py",
+    "sloth/runtime/add_hints_to_errors.py",
+    "sloth/runtime/count_round_trips.py",
+    "sloth/runtime/create_provider_adapter.py",
+    "sloth/runtime/build_ssh_logins.py",
+    "sloth/runtime/resolve_spec_secrets.py",
+    "sloth/runtime/refuse_wrong_spec.py",
     "sloth/phases/discovery.py",
-    "sloth/phases/dependencies.py",
-    "sloth/model/cluster.py",
+    "sloth/phases/injected_tools.py",
+    "sloth/model/cluster_run_snapshot.py",
     "sloth/model/node.py",
-    "sloth/model/record.py",
-    "sloth/model/options.py",
-    "sloth/model/facts.py",
+    "sloth/model/saved_cluster_state.py",
+    "sloth/model/common_command_options.py",
+    "sloth/model/node_inspection_facts.py",
 )
 
 

@@ -6,21 +6,21 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.down_action import take_down
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.cluster.delete_cluster import take_down
 from sloth.cluster.plan_action import show_plan
-from sloth.cluster.up_action import bring_up
 from sloth.errors import UsageError
-from sloth.model.user import User
+from sloth.model.user_interaction import User
 from sloth.operations.backup.action_list import list_backups
 from sloth.operations.health.actions import show_status
 from sloth.operations.nodes.action_add_remove import remove_nodes
+from sloth.operations.nodes.action_cordon_drain_reboot import cordon_nodes
 from sloth.operations.nodes.action_list import list_nodes
-from sloth.operations.nodes.action_maintenance import cordon_nodes
 from sloth.operations.recover.actions import recover_cluster
 from sloth.operations.state.actions import list_versions, roll_back
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/model/user.py", "sloth/runtime/confirmation.py")
+COVERS = ("sloth/model/user_interaction.py", "sloth/runtime/confirmation.py")
 
 
 class Tripwire:

@@ -12,11 +12,11 @@ import secrets
 import time
 from pathlib import Path
 
-from sloth.backup.unpack import JOBS
+from sloth.backup.unpack_volume_on_node import JOBS
 from sloth.contracts.distribution import Distribution, JoinInfo
-from sloth.mesh.layout import OWN, SHARED
+from sloth.mesh.interface_name_and_paths import OWN, SHARED
+from sloth.model.node_step_types import Ask, Do, Put, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Wait
 from sloth.phases.completion_marker import FOLDER as STAMPS
 from sloth.testing import FakeHost
 from tests.unit.commands import toy_maintenance, toy_nodes

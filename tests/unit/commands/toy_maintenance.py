@@ -1,7 +1,7 @@
 """round.json on toy hosts. test_maintain_parts.py runs the real shell text."""
 
-from sloth.model.maintenance import MAINTENANCE_STATE_FILE
-from sloth.model.step import Feed, Result
+from sloth.model.maintenance_settings import MAINTENANCE_STATE_FILE
+from sloth.model.node_step_types import Feed, Result
 
 
 def write_round(host, step):

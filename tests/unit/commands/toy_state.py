@@ -4,7 +4,7 @@ import shlex
 import shutil
 import time
 
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 from sloth.phases.completion_marker import FOLDER as STAMPS
 
 

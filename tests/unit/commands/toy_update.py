@@ -9,9 +9,9 @@ import shutil
 import pytest
 
 from sloth import registry
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.operations.nodes.update.actions import update_nodes
-from sloth.operations.nodes.update.request import Request
+from sloth.operations.nodes.update.options_and_node_selection import Request
 from tests.unit.commands.member_flow import EtcdWorld
 from tests.unit.commands.restore_flow import Saving
 from tests.unit.commands.toy_upgrade import KUBE, UpgradeWorld

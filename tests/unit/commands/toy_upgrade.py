@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from sloth.model.step import Do, Put
+from sloth.model.node_step_types import Do, Put
 from tests.unit.commands.toy import Toy, ToyHost
 from tests.unit.commands.toy_nodes import KUBECTL
 from tests.unit.commands.world import World

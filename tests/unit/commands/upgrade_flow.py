@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.operations.upgrade.actions import apply_upgrade
 from tests.unit.commands.toy_upgrade import CONTROL, NEW, NODE, UpgradeWorld
 from tests.unit.commands.world import lost

@@ -8,16 +8,16 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from sloth import registry
-from sloth.addon_manager import selection
+from sloth.addon_manager import select_and_order_addons
 from sloth.contracts.provider import Provider
 from sloth.errors import ConnectError
 from sloth.kube import threads
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.node_setup import state_copy
-from sloth.runtime import api_transport
-from sloth.runtime.state_sync import node_lock
-from sloth.runtime.terminal_user import with_terminal_user
-from sloth.ssh import session as ssh
+from sloth.runtime import kube_transport_for_phases
+from sloth.runtime.state_sync import lock_between_computers
+from sloth.runtime.terminal_prompts_and_progress import with_terminal_user
+from sloth.ssh import step_batch_session as ssh
 from sloth.ssh.keys import fingerprint, strip_key_comment
 from sloth.state.file_store import StateFile
 from sloth.testing import FakeMachines
@@ -97,7 +97,7 @@ class World:
 
     @property
     def state(self) -> StateFile:
-        from sloth.runtime.spec import state_of
+        from sloth.runtime.load_spec_and_state import state_of
 
         return state_of(self.options, self.name)
 
@@ -160,17 +160,19 @@ class World:
         monkeypatch.setattr(StateFile, "save", save)
         monkeypatch.setattr(registry, "provider", lambda name: provider)
         monkeypatch.setattr(registry, "distribution", lambda name: toy)
-        monkeypatch.setattr(selection, "catalogue", list)  # no addon is on by default: they have images
-        needs = selection.SelectedAddon.needs  # toys run no pod, so an isolated application brings no BusyBox
-        monkeypatch.setattr(selection.SelectedAddon, "needs", lambda addon: [] if addon.spec.use else needs(addon))
-        monkeypatch.setattr("sloth.addon_manager.selection._find_wait_image", lambda *_: "")
-        monkeypatch.setattr("sloth.runtime.context.ensure_cloud_requirements", lambda _: None)  # toys also stand in for clouds
-        monkeypatch.setattr("sloth.runtime.context.make_installer", lambda _: None)  # toys run no Python
+        monkeypatch.setattr(select_and_order_addons, "catalogue", list)  # no addon is on by default: they have images
+        needs = select_and_order_addons.SelectedAddon.needs  # toys run no pod, so an isolated application brings no BusyBox
+        monkeypatch.setattr(select_and_order_addons.SelectedAddon, "needs", lambda addon: [] if addon.spec.use else needs(addon))
+        monkeypatch.setattr("sloth.addon_manager.select_and_order_addons._find_wait_image", lambda *_: "")
+        monkeypatch.setattr(
+            "sloth.runtime.run_context.ensure_cloud_requirements", lambda _: None
+        )  # toys also stand in for clouds
+        monkeypatch.setattr("sloth.runtime.run_context.make_installer", lambda _: None)  # toys run no Python
         monkeypatch.setattr(ssh, "SshTransport", lambda: self)
-        monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: ToyApi(self))
+        monkeypatch.setattr(kube_transport_for_phases, "KubeTransport", lambda *_, **__: ToyApi(self))
         monkeypatch.setattr(threads, "time", SimpleNamespace(sleep=lambda seconds: None))  # of the Kubernetes client
         monkeypatch.setattr(threads, "WIDE", 1)  # one request after the other: every run is the same
-        monkeypatch.setattr(node_lock, "RENEWAL", 3600.0)  # likewise
+        monkeypatch.setattr(lock_between_computers, "RENEWAL", 3600.0)  # likewise
         for name in ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING", "KUBECONFIG"):
             monkeypatch.delenv(name, raising=False)
         monkeypatch.setenv("SLOTH_DATA_DIR", str(self.directory / "data"))

@@ -7,14 +7,14 @@ import yaml
 
 from sloth.addon_manager import definition
 from sloth.addon_manager.definition import catalogue, load_addon
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.config.default_addons import with_defaults
 from sloth.config.starter_specs import list_spec_templates, render_starter_spec
 from sloth.errors import ConfigError
-from sloth.model.record import Record
+from sloth.model.kubernetes_version_rules import format_minor_version
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import format_minor_version
 from tests.version_data import OWN
 
 # No statement of their projects is known that covers the default Kubernetes. Only these may warn.

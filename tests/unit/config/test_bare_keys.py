@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.config.load import load
-from sloth.config.oidc_file import load_oidc
+from sloth.config.load_ui_oidc_settings import load_oidc
 from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import ConfigError
 

@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.config.check import check_spec
-from sloth.config.yaml_tree import Mark, build_tree
-from sloth.contracts.cloud import Abilities
+from sloth.config.validate_spec import check_spec
+from sloth.config.yaml_tree_with_positions import Mark, build_tree
+from sloth.contracts.cloud_plugin_base import Abilities
 from sloth.errors import ConfigError
 from tests.unit.clouds.toy import ToyCloud
 

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.config.load import load
-from sloth.dns.providers import load_provider
+from sloth.dns.load_octodns_provider import load_provider
 from sloth.errors import ConfigError, ManyErrors, flat
-from sloth.model.artifact import Artifact, Delivery
-from sloth.runtime.git_files import refuse_new_references
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.runtime.read_commit_files import refuse_new_references
 
-COVERS = ("sloth/dns/providers.py", "sloth/runtime/git_files.py")
+COVERS = ("sloth/dns/load_octodns_provider.py", "sloth/runtime/read_commit_files.py")
 
 KEY = {"env": "DNS_KEY"}
 RFC2136 = {"host": "192.0.2.53", "key_name": "sloth", "key_secret": KEY}

@@ -7,14 +7,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from sloth.cluster.spec_file import write_spec_files
-from sloth.config.edit import edit_pool_nodes
-from sloth.config.edit_addons import enable_addons
-from sloth.config.edit_values import edit_values
+from sloth.cluster.write_spec_and_read_drafts import write_spec_files
+from sloth.config.edit_spec_file import edit_pool_nodes
+from sloth.config.enable_and_disable_addons import enable_addons
 from sloth.config.load import load
+from sloth.config.set_spec_values_by_path import edit_values
 from sloth.errors import ConfigError, UsageError
 
-COVERS = ("sloth/cluster/spec_file.py",)
+COVERS = ("sloth/cluster/write_spec_and_read_drafts.py",)
 
 HEAD = "apiVersion: sloth.dev/v1\nkind: Cluster\nmetadata: {name: demo}\nspec:\n  pools:\n"
 BLOCK = f"""{HEAD}    # the control plane
@@ -224,7 +224,7 @@ def test_a_folder_that_takes_no_file_is_told(tmp_path, spec, monkeypatch):
     def full(_path, _data):
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr("sloth.cluster.spec_file.rewrite_file", full)
+    monkeypatch.setattr("sloth.cluster.write_spec_and_read_drafts.rewrite_file", full)
     with pytest.raises(ConfigError) as caught:
         write_spec_files(change.texts, change.before)
     assert caught.value.code == "config/unwritable"

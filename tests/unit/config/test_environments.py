@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 
-from sloth.config.edit import edit_pool_nodes
-from sloth.config.edit_addons import disable_addon, enable_addons
-from sloth.config.edit_values import edit_values
+from sloth.config.edit_spec_file import edit_pool_nodes
+from sloth.config.enable_and_disable_addons import disable_addon, enable_addons
 from sloth.config.load import load
+from sloth.config.set_spec_values_by_path import edit_values
 from sloth.errors import ConfigError
-from sloth.runtime.spec_references import list_references
+from sloth.runtime.list_file_and_env_references import list_references
 
-COVERS = ("sloth/config/environments.py",)
+COVERS = ("sloth/config/apply_environment_overlays.py",)
 
 SPEC = """apiVersion: sloth.dev/v1
 kind: Cluster

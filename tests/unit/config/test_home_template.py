@@ -9,20 +9,20 @@ import pytest
 import yaml
 
 from sloth.addon_manager.spec_warnings import list_addon_warnings
-from sloth.cluster.command_requirements import PLAN
+from sloth.cluster.up_and_plan_requirements import PLAN
 from sloth.config.load import load, load_recorded_spec
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.phases.virtual_ip_check import CheckVirtualIp
-from sloth.runtime.addon_notices import check_addons
+from sloth.runtime.collect_addon_warnings import check_addons
 from tests.unit.phases.test_virtual_ip import inspected
 
 COVERS = (
     "templates/specs",
-    "sloth/addon_manager/address_pool.py",
+    "sloth/addon_manager/validate_metallb_addresses.py",
     "sloth/phases/virtual_ip_check.py",
-    "sloth/runtime/addon_notices.py",
+    "sloth/runtime/collect_addon_warnings.py",
 )
 
 RANGE = "192.0.2.210-192.0.2.219"

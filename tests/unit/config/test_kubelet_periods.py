@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.config.check import check_spec
-from sloth.config.yaml_tree import Mark, build_tree
+from sloth.config.validate_spec import check_spec
+from sloth.config.yaml_tree_with_positions import Mark, build_tree
 from sloth.errors import ConfigError
 
 SOFT = {"evictionSoft": {"memory.available": "200Mi"}}

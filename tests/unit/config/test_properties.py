@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from sloth.config.load import load
-from sloth.config.show import render_effective_spec
+from sloth.config.render_effective_spec import render_effective_spec
 from sloth.errors import ConfigError
 
 RELAXED = settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from jsonschema import Draft202012Validator
 
-from sloth.config.check import build_published_schema
-from sloth.config.yaml_tree import format_path, parse_path
+from sloth.config.validate_spec import build_published_schema
+from sloth.config.yaml_tree_with_positions import format_path, parse_path
 from sloth.errors import MachinesError
 
 POOL = """metadata: {name: demo}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import yaml
 
-from sloth.config.show import render_effective_spec
+from sloth.config.render_effective_spec import render_effective_spec
 
 MINIMAL = "metadata: {name: demo}\nspec:\n  pools:\n  - {name: control, role: control-plane}\n"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.clouds.firewall_access import resolve_access
+from sloth.clouds.resolve_firewall_sources import resolve_access
 from sloth.config.load import load
 from sloth.errors import ConfigError
 from sloth.model.spec import OpenPort

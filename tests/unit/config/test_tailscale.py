@@ -12,7 +12,7 @@ from sloth.config.load import load
 from sloth.errors import ConfigError, ManyErrors, flat
 from sloth.mesh.tailscale import release
 from sloth.mesh.tailscale.node_steps import build_required_policy
-from sloth.runtime.artifacts import _list_version_needs
+from sloth.runtime.fetch_node_artifacts import _list_version_needs
 
 COVERS = ("sloth/mesh/tailscale/release.py",)
 

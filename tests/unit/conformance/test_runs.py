@@ -8,11 +8,11 @@ import pytest
 
 from sloth import registry
 from sloth.errors import SlothError
-from sloth.model.options import Options
-from sloth.operations.conformance import actions, images, suite_pod
-from sloth.operations.conformance.build_recipes import RECIPES, require_recipe
-from sloth.operations.conformance.results import parse_junit_report, write_result_files
+from sloth.model.common_command_options import Options
+from sloth.operations.conformance import actions, build_test_images, suite_pod
+from sloth.operations.conformance.parse_and_write_results import parse_junit_report, write_result_files
 from sloth.operations.conformance.settings import Settings, choose_settings, strip_version_suffix
+from sloth.operations.conformance.source_buildable_versions import RECIPES, require_recipe
 
 QUICK = choose_settings(quick=True, focus="", skip="", processes=None, registry="")
 # As onsi/ginkgo, reporters/junit_report.go, writes it: `error` is for a test that was interrupted or panicked.
@@ -103,7 +103,7 @@ def test_suite_is_built_from_the_modules_of_kubernetes_so_that_they_are_compiled
     def versions(folder):
         return set(re.findall(r"^\t(\S+(?: => \S+)? v\S+)", (folder / "go.mod").read_text(), re.MULTILINE))
 
-    ours = versions(Path(images.__file__).with_name("source") / recipe.folder)
+    ours = versions(Path(build_test_images.__file__).with_name("source") / recipe.folder)
     [kubelet] = [need for need in registry.distribution("kubeadm").needs(recipe.version) if need.name == "kubelet"]
     assert versions(Path(__file__).parents[3] / "distributions/kubeadm/source" / kubelet.source) <= ours
     assert f"k8s.io/kubernetes {recipe.version}" in ours

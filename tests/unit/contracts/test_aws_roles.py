@@ -11,13 +11,13 @@ import pytest
 
 from sloth import registry
 from sloth.api import ClusterSpec, CredentialsError, revealed
-from sloth.contracts import aws_roles
-from sloth.model.options import Options
-from sloth.model.user import PROCESS, User
-from sloth.object_store import client as store
+from sloth.contracts import assume_aws_roles
+from sloth.model.common_command_options import Options
+from sloth.model.user_interaction import PROCESS, User
+from sloth.object_store import create_obstore_client as store
+from sloth.object_store.parse_state_url import parse_url
 from sloth.object_store.pulumi_login import keep_shell_login
-from sloth.object_store.url import parse_url
-from sloth.runtime.terminal_user import with_terminal_user
+from sloth.runtime.terminal_prompts_and_progress import with_terminal_user
 from tests.providers.aws_logins import CODE, KEY, OWN_KEY, prepare, serve
 
 COVERS = ("sloth/object_store/pulumi_login.py",)
@@ -52,7 +52,7 @@ def test_one_code_from_the_terminal_serves_all_threads_and_the_next_command(sts,
         assert b"mfa/phone" in keys.read(200)
         keys.write(f"{CODE}\n".encode())
         assert {login.result(60)["AWS_ACCESS_KEY_ID"] for login in logins} == {"of-role"}
-    aws_roles._sessions.clear()
+    assume_aws_roles._sessions.clear()
     PROCESS.user = User()
     assert log_in(profile="mfa")["AWS_ACCESS_KEY_ID"] == "of-role"
     assert sts.assumers == ["of-profile"]
@@ -89,7 +89,7 @@ def test_a_profile_that_is_not_chosen_needs_no_code(sts):
 def test_an_old_session_is_renewed(sts, monkeypatch):
     os.environ.update(KEY)
     log_in(profile="exported")
-    monkeypatch.setattr(aws_roles, "time", Mock(time=lambda: 4e9))
+    monkeypatch.setattr(assume_aws_roles, "time", Mock(time=lambda: 4e9))
     log_in(profile="exported")
     assert sts.assumers == ["of-shell"] * 2
 

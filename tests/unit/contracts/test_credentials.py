@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.contracts.credentials import Credential, log_in, others, secret_fields
+from sloth.contracts.look_up_cloud_credentials import Credential, log_in, others, secret_fields
 from sloth.errors import CredentialsError
 from sloth.model.secret import Secret
 

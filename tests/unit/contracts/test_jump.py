@@ -1,6 +1,6 @@
 """How private machines are reached."""
 
-from sloth.contracts.jump_host import reached
+from sloth.contracts.select_jump_host import reached
 from sloth.model.node import Machine
 
 

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from sloth.contracts import secret_ref
-from sloth.contracts.secret_ref import resolve
+from sloth.contracts import resolve_secret_references
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.errors import CredentialsError
 
 
@@ -66,9 +66,9 @@ def test_command():
 
 
 def test_command_problems(monkeypatch):
-    monkeypatch.setattr(secret_ref, "TIMEOUT", 0.2)
+    monkeypatch.setattr(resolve_secret_references, "TIMEOUT", 0.2)
     assert code({"command": [sys.executable, "-c", "import time; time.sleep(30)"]}) == "credentials/command"
-    monkeypatch.setattr(secret_ref, "TIMEOUT", 60)
+    monkeypatch.setattr(resolve_secret_references, "TIMEOUT", 60)
     assert code({"command": ["/no/such/program"]}) == "credentials/command"
     assert code({"command": ["a\0b"]}) == "credentials/command"
     assert code({"command": [sys.executable, "-c", "import sys; sys.stdout.buffer.write(b'\\xff')"]}) == "credentials/command"

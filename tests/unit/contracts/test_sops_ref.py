@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from sloth.contracts.secret_ref import resolve
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.errors import CredentialsError
 from tests import tools
 

@@ -5,7 +5,7 @@ import ssl
 
 import pytest
 
-from sloth.contracts.secret_ref import resolve
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.errors import CredentialsError
 from sloth.model.secret import mask
 from tests.kube.trust.loopback import authority, server_context

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from itertools import takewhile
 
-from sloth.model.step import Step
+from sloth.model.node_step_types import Step
 from tests.unit.distributions.kubeadm.run import Transcript, describe_step
 
 MAX_INLINE = 300  # characters of a step that stays in its transcript

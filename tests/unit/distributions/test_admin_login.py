@@ -9,13 +9,13 @@ import pytest
 from cryptography import x509
 
 from sloth.certificates.admin_certificate import issue_admin_kubeconfig
-from sloth.contracts.api import expires_within, with_expiry
+from sloth.contracts.kubernetes_api_protocol import expires_within, with_expiry
+from sloth.model.node_step_types import Result
 from sloth.model.secret import Secret
-from sloth.model.step import Result
 from sloth.operations.certificates.generate_keys import create_ca
-from sloth.runtime.api_transport import renew_if_expired
+from sloth.runtime.kube_transport_for_phases import renew_if_expired
 
-COVERS = ("sloth/certificates/admin_certificate.py", "sloth/contracts/api.py")
+COVERS = ("sloth/certificates/admin_certificate.py", "sloth/contracts/kubernetes_api_protocol.py")
 
 
 @pytest.mark.needs("openssl")

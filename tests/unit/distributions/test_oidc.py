@@ -8,9 +8,9 @@ import yaml
 from sloth.config.load import load
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError
-from sloth.k3s_family.prepare import build_supervisor_unit
+from sloth.k3s_family.prepare_host_steps import build_supervisor_unit
+from sloth.model.node_step_types import Put
 from sloth.model.spec import AccessSpec, OidcSpec
-from sloth.model.step import Put
 from sloth.node_setup.file_templates import HOSTING
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 from tests.unit.distributions.kubeadm.clusters import cluster as kubeadm_cluster

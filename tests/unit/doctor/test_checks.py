@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from sloth.operations.doctor import checks as doctor
-from sloth.operations.doctor import host_checks, kernel_checks, tool_checks
+from sloth.operations.doctor import docker_and_go_checks, host_checks, kernel_checks
 from sloth.operations.doctor.checks import Context, Finding
-from sloth.operations.doctor.finding import Membership
+from sloth.operations.doctor.finding_and_context_types import Membership
 
 DEBIAN = 'ID=ubuntu\nID_LIKE="debian"\n'
 
@@ -115,7 +115,11 @@ def test_only_what_docker_has_shown_counts_as_checked(tmp_path: Path, response: 
     context = machine(tmp_path, commands={"docker version": response, "docker info": response})
     found = [
         check(context).as_dict()
-        for check in (tool_checks.check_docker_running, tool_checks.check_docker_socket, tool_checks.check_docker_kind)
+        for check in (
+            docker_and_go_checks.check_docker_running,
+            docker_and_go_checks.check_docker_socket,
+            docker_and_go_checks.check_docker_kind,
+        )
     ]
     assert {each["id"]: each["ok"] for each in found if each["checked"]} == expected
     assert all(each["ok"] for each in found if not each["checked"])  # so they change neither the exit code nor the fixes
@@ -129,7 +133,7 @@ def test_without_local_nodes_docker_is_nobodys_business(tmp_path: Path) -> None:
 def test_elsewhere_the_kernel_is_dockers_own(tmp_path: Path) -> None:
     context = machine(tmp_path, platform="darwin")
     assert [(each.ok, each.checked) for each in kernel_checks.check_kernel(context)] == [(True, False)] * 5
-    assert tool_checks.check_docker_running(context).hint == "start Docker Desktop, OrbStack or Colima"
+    assert docker_and_go_checks.check_docker_running(context).hint == "start Docker Desktop, OrbStack or Colima"
     assert not context.debian
 
 
@@ -143,15 +147,15 @@ def test_br_netfilter_may_be_unloaded_if_it_is_installed(tmp_path: Path) -> None
 def test_a_refused_user_without_a_name_is_told_the_option_of_docker_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("getpass.getuser", lambda: {}["uid"])
     text = "permission denied while trying to connect to the Docker daemon socket"
-    finding = tool_checks.check_docker_socket(machine(tmp_path, commands={"docker version": (1, text)}))
+    finding = docker_and_go_checks.check_docker_socket(machine(tmp_path, commands={"docker version": (1, text)}))
     assert not finding.ok and not finding.commands and "--group-add" in finding.hint
 
 
 def test_a_refused_user_is_not_a_stopped_engine(tmp_path: Path) -> None:
     text = "Got\npermission denied while trying to connect to the Docker daemon socket"
     context = machine(tmp_path, commands={"docker version": (1, text)})
-    assert tool_checks.check_docker_running(context).ok
-    finding = tool_checks.check_docker_socket(context)
+    assert docker_and_go_checks.check_docker_running(context).ok
+    finding = docker_and_go_checks.check_docker_socket(context)
     assert not finding.ok and finding.commands[0][:3] == ("usermod", "-aG", "docker")
 
 
@@ -171,15 +175,15 @@ def test_go_is_wanted_where_releases_cannot_be_reached(
     put(tmp_path, "etc/os-release", DEBIAN)
     commands = {"go env": (0, version), "apt-cache policy": (0, policy)}
     context = machine(tmp_path, commands=commands, programs=("go",) if version else (), online=online)
-    finding = tool_checks.check_go(context)
+    finding = docker_and_go_checks.check_go(context)
     assert (finding.ok, finding.packages) == (ok, packages)
 
 
 def test_a_registry_or_mmdebstrap_is_enough(tmp_path: Path) -> None:
-    assert tool_checks.check_base_image(machine(tmp_path, online=True)).ok
-    assert tool_checks.check_base_image(machine(tmp_path, programs=("mmdebstrap",))).ok
-    assert "uidmap" not in tool_checks.check_base_image(machine(tmp_path, uid=0)).packages
-    assert "uidmap" in tool_checks.check_base_image(machine(tmp_path, uid=1000)).packages
+    assert docker_and_go_checks.check_base_image(machine(tmp_path, online=True)).ok
+    assert docker_and_go_checks.check_base_image(machine(tmp_path, programs=("mmdebstrap",))).ok
+    assert "uidmap" not in docker_and_go_checks.check_base_image(machine(tmp_path, uid=0)).packages
+    assert "uidmap" in docker_and_go_checks.check_base_image(machine(tmp_path, uid=1000)).packages
 
 
 @pytest.mark.parametrize(("mode", "ok"), [(0o700, True), (0o750, False), (0o600, False)])
@@ -238,16 +242,16 @@ def test_a_docker_client_without_an_engine_gets_the_engine_installed(tmp_path: P
     put(tmp_path, "etc/os-release", DEBIAN)
     put(tmp_path, "etc/ssl/certs/ca-certificates.crt")
     silent = {"docker version": (1, "Cannot connect to the Docker daemon")}
-    alone = tool_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",)))
+    alone = docker_and_go_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",)))
     assert (alone.ok, alone.packages, alone.engine) == (False, ("docker.io",), True)
     assert alone.hint == "apt-get install docker.io"
-    both = tool_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker", "dockerd")))
+    both = docker_and_go_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker", "dockerd")))
     assert (both.packages, both.hint) == ((), "dockerd")
     monkeypatch.setenv("DOCKER_HOST", "tcp://192.0.2.1:2376")  # another machine's engine: one of our own would not help
-    assert tool_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",))).packages == ()
+    assert docker_and_go_checks.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",))).packages == ()
 
 
 def test_a_spec_with_a_mirror_needs_neither_go_nor_the_release_server(tmp_path: Path) -> None:
     loaded = SimpleNamespace(spec=SimpleNamespace(artifacts=SimpleNamespace(mirror="https://mirror.test", source="auto")))
-    found = tool_checks.check_go(machine(tmp_path, loaded=loaded))
+    found = docker_and_go_checks.check_go(machine(tmp_path, loaded=loaded))
     assert (found.ok, found.checked) == (True, False)

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.operations.doctor import fixes, tool_checks
+from sloth.operations.doctor import docker_and_go_checks, fixes
 from sloth.operations.doctor.checks import Context, Finding, apply_fixes
-from sloth.operations.doctor.finding import Membership
+from sloth.operations.doctor.finding_and_context_types import Membership
 
 # Package -> programs, from `dpkg-deb --contents` of Debian's packages. Ubuntu's are laid out like Debian 12's.
 DEBIAN_12 = {"docker.io": {"docker", "dockerd"}, "ca-certificates": set()}
@@ -60,7 +60,11 @@ class NewMachine(Context):
     def examine(self) -> list[Finding]:
         findings = [
             check(self)
-            for check in (tool_checks.check_docker_cli, tool_checks.check_docker_running, tool_checks.check_docker_socket)
+            for check in (
+                docker_and_go_checks.check_docker_cli,
+                docker_and_go_checks.check_docker_running,
+                docker_and_go_checks.check_docker_socket,
+            )
         ]
         if "starting" in self.state:
             self.state.add("running")
@@ -118,7 +122,7 @@ def test_fixes_without_effect_run_once(new_machine, monkeypatch):
 
 def test_another_machines_engine_needs_only_the_command(new_machine, monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", "ssh://builder.example")
-    assert tool_checks.check_docker_cli(new_machine(DEBIAN_13, ["lists"])).packages == ("docker-cli",)
+    assert docker_and_go_checks.check_docker_cli(new_machine(DEBIAN_13, ["lists"])).packages == ("docker-cli",)
 
 
 @pytest.mark.parametrize("present", [["lists"], ["docker", "dockerd"]])

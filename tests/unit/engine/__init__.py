@@ -1,1 +1,6 @@
-COVERS = ("sloth/engine", "sloth/model/step.py", "sloth/model/phase.py", "sloth/model/event.py")
+COVERS = (
+    "sloth/engine",
+    "sloth/model/node_step_types.py",
+    "sloth/model/phase_and_request_types.py",
+    "sloth/model/progress_event_types.py",
+)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from sloth.engine import shell
-from sloth.model.step import Result, Step
+from sloth.model.node_step_types import Result, Step
 
 
 def execute(steps: Sequence[Step], *, lock: str = "", cwd: Path | None = None, sh: str = "/bin/sh") -> list[Result]:

@@ -10,18 +10,18 @@ from pathlib import Path
 from typing import Any
 
 from sloth.engine.adapters import Adapters
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.operation_log import Journal, find_interrupted_run
-from sloth.engine.runner import run_phases
-from sloth.engine.stop import Stop
-from sloth.model.cluster import Cluster
-from sloth.model.event import Event
+from sloth.engine.phase_runner import run_phases
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Each, MakeMachines, PhaseRun, SurveyMachines, UpdateRecord, UseLogins
+from sloth.model.node_step_types import Ask, Do, Put, Result, Script, Wait
+from sloth.model.phase_and_request_types import Each, MakeMachines, PhaseRun, SurveyMachines, UpdateRecord, UseLogins
 from sloth.model.plan import MachineRequest, Plan
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Ask, Do, Put, Result, Script, Wait
 from sloth.testing import FakeHost, FakeHosts, FakeMachines
 from tests.fakes.state import MemoryState
 

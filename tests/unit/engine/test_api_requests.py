@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.runner import run_phases
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import Interrupted, KubernetesError, UsageError
 from sloth.model.node import Login
-from sloth.model.phase import Api, UseLogins
+from sloth.model.phase_and_request_types import Api, UseLogins
 from sloth.model.secret import Secret
 from tests.fakes.state import MemoryState
 from tests.unit.phases.orders import cluster

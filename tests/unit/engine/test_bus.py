@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from sloth.engine.event_bus import EventBus
-from sloth.model.event import Event
+from sloth.model.progress_event_types import Event
 from sloth.model.secret import Secret
 
 

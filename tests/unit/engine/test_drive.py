@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.operation_log import Journal, read_operation_log
 from sloth.engine.script_runner import Sessions, run_script
-from sloth.engine.stop import Stop
 from sloth.errors import ConnectError, InternalError, Interrupted, StepError
-from sloth.model.event import Event
 from sloth.model.node import Login
+from sloth.model.node_step_types import Ask, Do, Put, Result, Retry, Script, Step, Wait
+from sloth.model.progress_event_types import Event
 from sloth.model.secret import MASK, mask
-from sloth.model.step import Ask, Do, Put, Result, Retry, Script, Step, Wait
 from tests.fakes.transport import FakeNode, FakeTransport
 
 

@@ -19,16 +19,16 @@ from sloth.engine.dry_run import (
     DryRunTransport,
     wrap_for_dry_run,
 )
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import ConnectError
-from sloth.model.cluster import Cluster
-from sloth.model.dns_records import NamePlan
-from sloth.model.event import Event
+from sloth.model.api_dns_record_types import NamePlan
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Login
+from sloth.model.node_step_types import Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.model.plan import Action, MachineChange, MachineRequest, Plan
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.testing import FakeMachines
 from tests.fakes.state import MemoryState
 from tests.fakes.transport import FakeTransport

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from sloth.engine.fan_out import fan_out
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import Interrupted, ManyErrors, StepError
 
 

@@ -7,16 +7,16 @@ import pytest
 
 from sloth.contracts.transport import step_observer
 from sloth.engine import shell
-from sloth.engine.long_steps import report_long_steps
+from sloth.engine.report_slow_steps import report_long_steps
 from sloth.engine.script_runner import _build_step_error
+from sloth.model.node_step_types import Ask, Do, Wait
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import ClusterSpec, NetworkSpec, ProxySpec
-from sloth.model.step import Ask, Do, Wait
-from sloth.node_setup.admin_access import WHY
+from sloth.node_setup.admin_kubectl_commands import WHY
 from sloth.node_setup.proxy_and_certificates import APT_PROXY, apt_proxy_and_ca_steps
 from tests.unit.engine.shells import execute
 
-COVERS = ("sloth/engine/steps.sh", "sloth/engine/batch.sh", "sloth/engine/long_steps.py")
+COVERS = ("sloth/engine/steps.sh", "sloth/engine/batch.sh", "sloth/engine/report_slow_steps.py")
 
 SHOW = "env | grep -i _proxy= | sort | xargs"
 LOGIN = {"https_proxy": "http://a b@login:1", "NO_PROXY": "localhost"}

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from sloth.engine.fan_out import fan_out
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.operation_log import find_interrupted_run, read_operation_log
-from sloth.engine.stop import Stop
 from sloth.errors import Interrupted
 from tests.fakes.state import MemoryState
 from tests.unit.engine import small_flow
@@ -25,7 +25,7 @@ import sys, time
 from pathlib import Path
 from sloth.errors import SlothError
 from tests.unit.engine import small_flow
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 directory, seconds = Path(sys.argv[1]), float(sys.argv[2])
 flow = small_flow.make(directory, lambda what: None)
 def slow(host, match):

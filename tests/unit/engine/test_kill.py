@@ -13,10 +13,10 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.engine.operation_log import read_operation_log
-from sloth.runtime.earlier_runs import resume_journal
+from sloth.runtime.clean_up_earlier_runs import resume_journal
 from tests.unit.engine import kill_harness, small_flow
 
-COVERS = ("sloth/runtime/earlier_runs.py",)
+COVERS = ("sloth/runtime/clean_up_earlier_runs.py",)
 
 ROOT = Path(__file__).resolve().parents[3]
 pytestmark = pytest.mark.no_cover

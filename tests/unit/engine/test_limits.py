@@ -10,7 +10,7 @@ from sloth.engine import shell
 from sloth.engine.operation_log import NullOperationLog
 from sloth.engine.script_runner import run_script
 from sloth.errors import StepError, TooSlow
-from sloth.model.step import Ask, Do, Step, Wait, script_from_steps
+from sloth.model.node_step_types import Ask, Do, Step, Wait, script_from_steps
 from sloth.model.timeout_factor import VARIABLE
 from tests.unit.engine.shells import execute
 

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
+from sloth.engine.build_and_serialize_plan import serialize_plan
 from sloth.engine.outdated_plan import describe_changes
-from sloth.engine.plan_data import serialize_plan
 from sloth.model.plan import SavedPlan
 from sloth.model.up_plan import UpPlan
 

@@ -7,11 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import KubernetesError
 from sloth.kube.threads import sleep, together
 from sloth.model.node import Login
-from sloth.model.phase import Api, Prefetch, UseLogins
+from sloth.model.phase_and_request_types import Api, Prefetch, UseLogins
 from tests.fakes.state import MemoryState
 from tests.unit.engine.test_api_requests import START, Session
 

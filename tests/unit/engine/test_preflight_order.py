@@ -9,13 +9,13 @@ import pytest
 
 from sloth.engine.adapters import Adapters
 from sloth.engine.dry_run import wrap_for_dry_run
-from sloth.engine.runner import run_phases
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import MachinesError
-from sloth.model.cluster import Cluster
-from sloth.model.event import Event
-from sloth.model.phase import ChoosePlacements, PhaseRun
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import ChoosePlacements, PhaseRun
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
 from sloth.testing import FakeMachines
 from tests.fakes.state import MemoryState

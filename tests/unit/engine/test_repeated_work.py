@@ -11,17 +11,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.engine import event_bus, runner
+from sloth.engine import event_bus, phase_runner
 from sloth.engine.adapters import Adapters
 from sloth.engine.dry_run import wrap_for_dry_run
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.event import BatchListener, Event
-from sloth.model.facts import Facts
 from sloth.model.node import Login
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Do, Put, Upload, Wait
+from sloth.model.progress_event_types import BatchListener, Event
 from sloth.model.secret import Secret, list_forms
-from sloth.model.step import Ask, Do, Put, Upload, Wait
 from sloth.phases import completion_marker
-from sloth.phases.connect import Connect
+from sloth.phases.log_in_and_rotate_host_keys import Connect
 from sloth.phases.mesh.configure import Mesh
 from sloth.terminal import json_view
 from tests.fakes.state import MemoryState
@@ -87,8 +87,8 @@ def test_plan_starts_steps_and_threads_only_for_nodes_that_it_asks(existing):
     adapters, rehearsal = wrap_for_dry_run(Adapters(transport=None, state=MemoryState(), machines=None, emit=events.append))
     rehearsal.existing |= existing
     phases = [Connect(lambda each, _: Login(node=each.name, address="")), Mesh()]
-    with mock.patch.object(runner, "fan_out", wraps=runner.fan_out) as fan_out:
-        runner.run_phases(phases, cluster([node("n-1", 1), node("n-2", 2)]), adapters)
+    with mock.patch.object(phase_runner, "fan_out", wraps=phase_runner.fan_out) as fan_out:
+        phase_runner.run_phases(phases, cluster([node("n-1", 1), node("n-2", 2)]), adapters)
     assert {call.kwargs["width"] > 1 for call in fan_out.call_args_list} == {bool(existing)}
     assert {event.node for event in events if event.kind == "step-started"} == existing
     assert {line.node for line in rehearsal.changes} == {"n-1", "n-2"}

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.operation_log import Journal, read_operation_log
-from sloth.engine.runner import run_phases
-from sloth.engine.stop import Stop
+from sloth.engine.phase_runner import run_phases
 from sloth.errors import ConnectError, InternalError, Interrupted, ManyErrors, StateError, StepError
-from sloth.model.cluster import Cluster
-from sloth.model.event import Event
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Login
-from sloth.model.phase import (
+from sloth.model.node_step_types import Ask, Do, Result, Script
+from sloth.model.phase_and_request_types import (
     BalanceApi,
     DeleteMachines,
     DestroyMachines,
@@ -30,9 +30,9 @@ from sloth.model.phase import (
     UseLogins,
 )
 from sloth.model.plan import MachineRequest, Plan
-from sloth.model.record import Record
+from sloth.model.progress_event_types import Event
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Ask, Do, Result, Script
 from sloth.testing import FakeMachines
 from tests.fakes.state import MemoryState
 from tests.fakes.transport import FakeTransport

@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 
 from sloth.engine import shell
+from sloth.model.node_step_types import Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Step, Upload, Wait
 from tests.unit.engine.shells import execute, leftovers, mark_of
 
 OWNER = f"{pwd.getpwuid(os.geteuid()).pw_name}:{grp.getgrgid(os.getegid()).gr_name}"

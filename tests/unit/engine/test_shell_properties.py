@@ -10,8 +10,8 @@ from shlex import quote
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
+from sloth.model.node_step_types import Ask, Do, Put, Result, Step
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Step
 from tests.unit.engine.shells import execute
 from tests.unit.engine.test_shell import OWNER
 

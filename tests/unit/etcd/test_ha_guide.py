@@ -3,8 +3,8 @@
 import re
 from pathlib import Path
 
+from sloth.etcd.member_and_snapshot_steps import KEPT_SNAPSHOTS
 from sloth.etcd.quorum import Tally
-from sloth.etcd.steps import KEPT_SNAPSHOTS
 
 GUIDE = (Path(__file__).resolve().parents[3] / "docs" / "reference" / "high-availability.md").read_text()
 WORDS = {0: "nothing", 1: "any one", 2: "any two", 3: "any three"}

@@ -2,8 +2,8 @@
 
 import json
 
-from sloth.etcd.access import EtcdAccess, map_member_addresses
-from sloth.etcd.members import Member, find_member, parse_members
+from sloth.etcd.connection_settings import EtcdAccess, map_member_addresses
+from sloth.etcd.parse_member_list import Member, find_member, parse_members
 from tests.unit.distributions.kubeadm.clusters import cluster
 
 # As etcdctl 3.7.3 prints it: a started member, a learner that never started, one with two addresses.

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
-from sloth.etcd.members import Member
+from sloth.etcd.parse_member_list import Member
 from sloth.etcd.quorum import Tally, build_quorum_error, check_removal, check_temporary_stop, count_voters
 
 

@@ -7,9 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.etcd.access import EtcdAccess
-from sloth.etcd.members import Member
-from sloth.etcd.steps import (
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.etcd.member_and_snapshot_steps import (
     build_member_queries,
     check_snapshot_space,
     parse_member_results,
@@ -18,8 +17,9 @@ from sloth.etcd.steps import (
     snapshot,
     wait_healthy,
 )
-from sloth.model.step import Ask, Result
-from sloth.testing.contract import check_steps
+from sloth.etcd.parse_member_list import Member
+from sloth.model.node_step_types import Ask, Result
+from sloth.testing.plugin_contract_checks import check_steps
 from tests.unit.distributions.kubeadm.clusters import cluster
 from tests.unit.distributions.kubeadm.run import run
 

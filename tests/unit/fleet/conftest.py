@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.testing.kube import FakeKube
 
 

@@ -7,11 +7,11 @@ from importlib.metadata import EntryPoint
 import pytest
 
 from sloth import registry
-from sloth.cluster.up_action import bring_up
-from sloth.demo.server import DemoKube
+from sloth.cluster.create_or_update_cluster import bring_up
+from sloth.demo.fake_api_server import DemoKube
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet import ClusterManager, Health, KubernetesAgent
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from tests.unit.commands import toy
 from tests.unit.commands.world import World
 from tests.unit.fleet.world import add_node, in_loop
@@ -29,7 +29,7 @@ def create_world(tmp_path, monkeypatch):
         return Health()
 
     monkeypatch.setattr(ClusterManager, "check_health", answer)  # toy machines have no API server
-    monkeypatch.setattr("sloth.fleet.agent.find_workload_remedies", lambda *_: nothing())
+    monkeypatch.setattr("sloth.fleet.cluster_repair_agent.find_workload_remedies", lambda *_: nothing())
 
     async def nothing():
         return []

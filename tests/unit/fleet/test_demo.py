@@ -9,9 +9,9 @@ import urllib.request
 import pytest
 
 from sloth.analytics.capacity import simulate_node_failure
-from sloth.analytics.cluster_snapshot import build_snapshot
-from sloth.demo import container_logs, pods, simulation
-from sloth.demo.server import DemoKube
+from sloth.analytics.node_and_pod_model import build_snapshot
+from sloth.demo import fake_container_logs, pod_helpers_and_scheduler, run_fake_controllers
+from sloth.demo.fake_api_server import DemoKube
 from sloth.errors import SlothError
 from sloth.kube import ApiError, Client
 from sloth.kube.request import Request
@@ -28,7 +28,7 @@ class Demo:
 
     def wait(self, seconds=60):
         with self.cluster.lock:
-            simulation.advance_clock(self.cluster, self.cluster.now + seconds)
+            run_fake_controllers.advance_clock(self.cluster, self.cluster.now + seconds)
 
     def set_image(self, kind, name, image, namespace="shop"):
         patch = {"spec": {"template": {"spec": {"containers": [{"name": name, "image": image}]}}}}
@@ -55,14 +55,14 @@ class Demo:
 
 @pytest.fixture
 def demo(monkeypatch):
-    monkeypatch.setattr(simulation, "run_controllers", lambda *_: None)
+    monkeypatch.setattr(run_fake_controllers, "run_controllers", lambda *_: None)
     with DemoKube() as server, Client(server.connection) as client:
         server.cluster.past = time.time()
         yield Demo(server, client)
 
 
 def test_all_is_rolled_out_but_the_crash_loop_whose_log_says_how_to_mend_it(demo, monkeypatch):
-    monkeypatch.setattr(simulation, "_MALFORMED", ())  # no controller stumbles over the demo's own objects
+    monkeypatch.setattr(run_fake_controllers, "_MALFORMED", ())  # no controller stumbles over the demo's own objects
     workloads = [item for kind in ("deploy", "sts", "ds") for item in demo.client.list(kind, "*")]
     assert [item["metadata"]["name"] for item in workloads if not progress(item).done] == ["recommender"]
     name = demo.list_pods("recommender")[0]["metadata"]["name"]
@@ -124,12 +124,16 @@ def test_mistakes_are_refused_or_stop_nothing(demo):
     demo.client.patch("caches", "sessions", {"spec": {"replicas": "many"}}, "data")
     demo.client.patch("deploy", "catalog", {"spec": {"replicas": 10**9}}, "shop")
     demo.wait(5)
-    assert len(demo.client.list("pods", "*")) == pods.MAX_PODS
+    assert len(demo.client.list("pods", "*")) == pod_helpers_and_scheduler.MAX_PODS
     assert any("Insufficient cpu" in event["message"] for event in demo.client.list("events", "shop"))
 
 
 def test_memory_is_bounded_while_metrics_move(demo, monkeypatch):
-    for module, name in ((simulation, "KEPT_EVENTS"), (simulation, "KEPT_CHANGES"), (container_logs, "KEPT_LINES")):
+    for module, name in (
+        (run_fake_controllers, "KEPT_EVENTS"),
+        (run_fake_controllers, "KEPT_CHANGES"),
+        (fake_container_logs, "KEPT_LINES"),
+    ):
         monkeypatch.setattr(module, name, 20)
     cluster, before = demo.cluster, demo.client.get("nodes.metrics.k8s.io", "worker-1")["usage"]
     demo.wait(600)
@@ -138,10 +142,10 @@ def test_memory_is_bounded_while_metrics_move(demo, monkeypatch):
     demo.wait(1200)
     cluster.past = None
     for _ in range(400):
-        container_logs.write_traffic_logs(cluster)
+        fake_container_logs.write_traffic_logs(cluster)
     for number in range(50):
         demo.client.patch("configmaps", "settings", {"data": {"number": str(number)}}, "shop")
-    simulation.reconcile(cluster)
+    run_fake_controllers.reconcile(cluster)
     assert len(cluster.objects) <= objects + 2  # a Job with its pod
     assert max(len(cluster.history), len(cluster.find("Event")), *map(len, cluster.logs.values())) <= 20
     assert {key[1] for key in cluster.logs} <= {pod["metadata"]["name"] for pod in cluster.find("Pod")}

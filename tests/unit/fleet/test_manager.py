@@ -13,11 +13,11 @@ from sloth.errors import SlothError, UsageError
 from sloth.fleet import Actor, ClusterManager, cluster_sources
 from sloth.kube import AsyncClient, Connection, Impersonation
 from sloth.kube.in_cluster import in_cluster
-from sloth.runtime.clusters import Fleet
+from sloth.runtime.list_and_connect_clusters import Fleet
 from sloth.testing.kube import TOKEN, FakeKube, Fault
 from tests.unit.fleet.world import add_node, in_loop, save_record, write_kubeconfig
 
-COVERS = ("sloth/runtime/clusters.py",)
+COVERS = ("sloth/runtime/list_and_connect_clusters.py",)
 
 OTHER = "https://127.0.0.1:1"
 

@@ -3,9 +3,9 @@
 import pytest
 import yaml
 
-from sloth.config.check import build_published_schema
-from sloth.config.merge import merge
+from sloth.config.merge_yaml_trees import merge
 from sloth.config.schema_assembly import resolve_ref
+from sloth.config.validate_spec import build_published_schema
 from sloth.config.yaml_reader import parse_spec_file
 from sloth.errors import UsageError
 from sloth.fleet.plans.spec_permissions import (
@@ -17,7 +17,7 @@ from sloth.fleet.plans.spec_permissions import (
 )
 from sloth.model.change import EditSpec
 
-COVERS = ("sloth/fleet/plans/spec_permissions.py", "sloth/config/schema", "sloth/config/merge.py")
+COVERS = ("sloth/fleet/plans/spec_permissions.py", "sloth/config/schema", "sloth/config/merge_yaml_trees.py")
 
 SPEC = b"""
 metadata: {name: demo}

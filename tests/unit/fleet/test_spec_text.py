@@ -8,18 +8,18 @@ from uuid import uuid4
 
 import pytest
 
-from sloth.cluster.spec_file import write_spec_files
+from sloth.cluster.write_spec_and_read_drafts import write_spec_files
 from sloth.config.load import load
 from sloth.errors import ConfigError, SlothError
-from sloth.fleet.actor import OWNER
+from sloth.fleet.acting_user import OWNER
 from sloth.fleet.plans.dry_runs import dry_run_operation
 from sloth.fleet.plans.spec_editor import list_diff_lines, prepare_edit, read_files_for_editor
 from sloth.fleet.spec_source import find_spec
 from sloth.model.change import EditSpec
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.terminal.json_view import list_individual_errors
 
-COVERS = ("sloth/cluster/spec_file.py",)
+COVERS = ("sloth/cluster/write_spec_and_read_drafts.py",)
 
 SECRET = "Tr0ub4dor9xq"
 SPEC = """# Größe: small

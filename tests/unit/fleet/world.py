@@ -4,9 +4,9 @@ import asyncio
 import functools
 import json
 
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.runtime.spec import state_of
+from sloth.runtime.load_spec_and_state import state_of
 from sloth.testing.kube import TOKEN
 
 

@@ -10,22 +10,22 @@ import pytest
 from msgspec.structs import replace as replace_fields
 
 from sloth.errors import UsageError
-from sloth.fleet.actor import Actor
+from sloth.fleet.acting_user import Actor
 from sloth.fleet.cluster_sources import ClusterInfo
 from sloth.fleet.plans import approve, dry_runs, propose
 from sloth.fleet.plans.planned_change import Command, Part
 from sloth.fleet.plans.store import PlanStore
-from sloth.fleet.scope import Scope
+from sloth.fleet.request_scope import Scope
 from sloth.fleet.spec_source import Source
 from sloth.kube import ApiError
 from sloth.model.change import DeleteObject, Mend, RunOperation
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.model.user import is_unlisted_loss
+from sloth.model.user_interaction import is_unlisted_loss
 from tests.unit.guards.refusal import refused
 
-COVERS = ("sloth/fleet/plans", "sloth/fleet/actor.py", "sloth/fleet/scope.py")
+COVERS = ("sloth/fleet/plans", "sloth/fleet/acting_user.py", "sloth/fleet/request_scope.py")
 
 
 class World:

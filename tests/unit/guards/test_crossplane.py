@@ -5,12 +5,12 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.model.phase import Api
-from sloth.phases.addons.crossplane_guard import CrossplaneGuard
+from sloth.model.phase_and_request_types import Api
+from sloth.phases.addons.crossplane_removal_guard import CrossplaneGuard
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Player, cluster
 
-COVERS = ("sloth/phases/addons/crossplane_guard.py",)
+COVERS = ("sloth/phases/addons/crossplane_removal_guard.py",)
 
 
 def guard(answer):

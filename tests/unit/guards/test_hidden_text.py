@@ -7,18 +7,18 @@ import pytest
 from sloth.cli.kube.command import _redact_command_line
 from sloth.errors import UsageError
 from sloth.fleet.changes.draft import Step
-from sloth.fleet.changes.fields import list_field_changes
-from sloth.fleet.plans.hidden_text import check_hidden_text
+from sloth.fleet.changes.list_changed_fields import list_field_changes
+from sloth.fleet.plans.masked_text_guard import check_hidden_text
 from sloth.kube import Client
-from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.faults import build_error_from_status
 from sloth.kube.server_warnings import parse_warnings
 from sloth.testing.kube import FakeKube
 
 COVERS = (
-    "sloth/fleet/plans/hidden_text.py",
+    "sloth/fleet/plans/masked_text_guard.py",
     "sloth/fleet/changes",
-    "sloth/kube/masked_values.py",
+    "sloth/kube/refuse_masked_writes.py",
     "sloth/kube/server_warnings.py",
     "sloth/kube/faults.py",
 )

@@ -7,13 +7,13 @@ import json
 import pytest
 
 from sloth.errors import SlothError
-from sloth.fleet import Actor, identity_proof
+from sloth.fleet import Actor, verify_member_identity
 from sloth.fleet.client_cache import ClientCache
 from sloth.kube import Impersonation
 from sloth.model.secret import Secret
 from sloth.testing.kube import FakeKube
 
-COVERS = ("sloth/fleet/identity_proof.py", "sloth/fleet/client_cache.py")
+COVERS = ("sloth/fleet/verify_member_identity.py", "sloth/fleet/client_cache.py")
 
 CLAIMS = {"iss": "https://login.example.com", "sub": "admin", "email": "ana@example.com", "groups": ["dev"]}
 TOKEN = f"e30.{base64.urlsafe_b64encode(json.dumps(CLAIMS).encode()).decode().rstrip('=')}.c2ln"
@@ -82,7 +82,7 @@ def test_a_client_in_use_stops_when_a_proxy_comes_between(kube, borrow, monkeypa
         while True:
             await read(client)
 
-    monkeypatch.setattr(identity_proof, "PROOF_SECONDS", 0.01)
+    monkeypatch.setattr(verify_member_identity, "PROOF_SECONDS", 0.01)
     with pytest.raises(SlothError, match="does not confirm"):
         borrow(keep_reading)
 
@@ -108,4 +108,4 @@ def test_a_client_in_use_stops_when_a_proxy_comes_between(kube, borrow, monkeypa
     ],
 )
 def test_name_and_groups_must_be_the_members(actor, name, group, accepted):
-    assert (not identity_proof.find_identity_mismatch(actor, name, [group, "system:authenticated"])) is accepted
+    assert (not verify_member_identity.find_identity_mismatch(actor, name, [group, "system:authenticated"])) is accepted

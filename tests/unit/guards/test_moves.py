@@ -5,18 +5,18 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.model.phase import Api, Each, UseLogins
+from sloth.model.local_volume_types import HOSTNAME, PROVISIONED_BY, build_local_volume_fields, parse_persistent_volume
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Api, Each, UseLogins
 from sloth.model.plan import Plan
-from sloth.model.step import Result
-from sloth.model.volume import HOSTNAME, PROVISIONED_BY, build_local_volume_fields, parse_persistent_volume
 from sloth.phases.volumes.migration.move_plan import PlanMoves
-from sloth.phases.volumes.migration.objects import Objects
+from sloth.phases.volumes.migration.read_objects_for_pvc_restore import Objects
 from tests.unit.phases.orders import Player, cluster
 
 COVERS = (
     "sloth/phases/volumes/migration/move_plan.py",
-    "sloth/phases/volumes/migration/objects.py",
-    "sloth/phases/volumes/migration/placement.py",
+    "sloth/phases/volumes/migration/read_objects_for_pvc_restore.py",
+    "sloth/phases/volumes/migration/choose_node_for_pvc.py",
 )
 
 MEMBERS = ("cp-1", "work-1", "work-2", "work-3")

@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 
 import sloth
-from sloth.contracts.secret_ref import resolve
-from sloth.fleet.plans.commands import build_environment
-from sloth.model import secret_variables
-from sloth.model.options import Options
+from sloth.contracts.resolve_secret_references import resolve
+from sloth.fleet.plans.run_sloth_subprocess import build_environment
+from sloth.model import hide_secret_env_variables
+from sloth.model.common_command_options import Options
 from sloth.state.passphrase import SOURCES, passphrase
 
-COVERS = ("sloth/model/secret_variables.py", "sloth/fleet/plans/commands.py")
+COVERS = ("sloth/model/hide_secret_env_variables.py", "sloth/fleet/plans/run_sloth_subprocess.py")
 
-SECRETS = {name: f"secret of {name}" for name in secret_variables.VARIABLES}
+SECRETS = {name: f"secret of {name}" for name in hide_secret_env_variables.VARIABLES}
 USER = "{name: u, user: {exec: {apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never, command: %s}}}"
 KUBECONFIG = f"""current-context: c
 contexts: [{{name: c, context: {{cluster: c, user: u}}}}]
@@ -28,10 +28,10 @@ users: [{USER}]
 
 @pytest.fixture
 def withheld(monkeypatch):
-    monkeypatch.setattr(secret_variables, "_withheld", {})
+    monkeypatch.setattr(hide_secret_env_variables, "_withheld", {})
     for name, value in SECRETS.items():
         monkeypatch.setenv(name, value)
-    secret_variables.hide_secret_variables()
+    hide_secret_env_variables.hide_secret_variables()
 
 
 @pytest.mark.parametrize(("program", "expected"), [("login-helper", set()), ("sloth", set(SECRETS))])
@@ -55,7 +55,7 @@ def test_sloth_still_reads_them(withheld, tmp_path):
 def test_a_replaced_passphrase_is_withheld_too_and_the_first_returns(withheld, tmp_path):
     (tmp_path / "new").write_text("new")
     for values in ({"SLOTH_PASSPHRASE": "new"}, {"SLOTH_PASSPHRASE_FILE": str(tmp_path / "new")}):
-        with secret_variables.override_variables(SOURCES, values):
+        with hide_secret_env_variables.override_variables(SOURCES, values):
             assert passphrase(tmp_path).reveal() == "new" and "SLOTH_PASSPHRASE" not in os.environ
         assert passphrase(tmp_path).reveal() == SECRETS["SLOTH_PASSPHRASE"]
 
@@ -63,4 +63,4 @@ def test_a_replaced_passphrase_is_withheld_too_and_the_first_returns(withheld, t
 def test_every_variable_for_a_password_is_listed():
     texts = (path.read_text() for path in Path(sloth.__file__).parent.rglob("*.py"))
     names = {name for text in texts for name in re.findall(r"\bSLOTH_\w*(?:PASSPHRASE|PASSWORD)\b", text)}
-    assert names <= set(secret_variables.VARIABLES)
+    assert names <= set(hide_secret_env_variables.VARIABLES)

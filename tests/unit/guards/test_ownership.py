@@ -5,19 +5,24 @@ from dataclasses import replace
 import pytest
 
 from sloth.managed.cluster_phases import FindCluster, require_recorded_cluster
-from sloth.managed.layout import Layout
-from sloth.model.cluster import Cluster
+from sloth.managed.saved_pool_layout import Layout
 from sloth.model.cluster_id import get_cluster_id
-from sloth.model.managed import Seen, SeenCluster
-from sloth.model.phase import AtService
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.managed_cluster_types import Seen, SeenCluster
+from sloth.model.phase_and_request_types import AtService
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, KubernetesSpec, PoolSpec
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Player
 
-COVERS = ("sloth/managed/cluster_phases.py", "sloth/managed/layout.py", "sloth/model/cluster_id.py", "sloth/model/managed.py")
+COVERS = (
+    "sloth/managed/cluster_phases.py",
+    "sloth/managed/saved_pool_layout.py",
+    "sloth/model/cluster_id.py",
+    "sloth/model/managed_cluster_types.py",
+)
 
 RUNNING = Seen(cluster=SeenCluster(version="1.36"), account="111")
 LAYOUT = Layout(version="1.36", addons_version="1.36", account="111")

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.gitops.plain_secrets import _find_secrets_in_file
+from sloth.gitops.refuse_plaintext_secrets import _find_secrets_in_file
 
-COVERS = ("sloth/gitops/plain_secrets.py",)
+COVERS = ("sloth/gitops/refuse_plaintext_secrets.py",)
 
 
 @pytest.mark.parametrize(

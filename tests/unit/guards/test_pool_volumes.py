@@ -8,14 +8,18 @@ from unittest.mock import Mock
 import pytest
 
 import sloth
-from sloth.cluster.volume_loss import require_known_loss
-from sloth.engine.plan_data import _read_volume
-from sloth.model.phase import SurveyDisks
-from sloth.model.volume import Volume, create_stray_volume
+from sloth.cluster.predict_volume_loss import require_known_loss
+from sloth.engine.build_and_serialize_plan import _read_volume
+from sloth.model.local_volume_types import Volume, create_stray_volume
+from sloth.model.phase_and_request_types import SurveyDisks
 from tests.unit.guards.refusal import refused
 from tests.unit.guards.test_volumes import CLUSTER, World
 
-COVERS = ("sloth/phases/volumes/pool_volumes.py", "sloth/cluster/volume_loss.py", "sloth/model/volume.py")
+COVERS = (
+    "sloth/phases/volumes/list_pool_disk_data.py",
+    "sloth/cluster/predict_volume_loss.py",
+    "sloth/model/local_volume_types.py",
+)
 
 VOLUMES = [{"name": "data", "size": "50Gi", "mount": "/srv/data"}, {"name": "pods", "size": "10Gi", "mount": "/var/lib/kubelet"}]
 RECORD = CLUSTER.record.with_placements("toy", {"work-1": {"volumes": VOLUMES}, "work-2": {"volumes": VOLUMES}})

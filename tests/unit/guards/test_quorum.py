@@ -4,13 +4,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.model.phase import Say
-from sloth.phases.kubernetes.quorum import guard_restart
+from sloth.model.phase_and_request_types import Say
+from sloth.phases.kubernetes.etcd_quorum_guard import guard_restart
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/phases/kubernetes/quorum.py", "sloth/etcd/quorum.py")
+COVERS = ("sloth/phases/kubernetes/etcd_quorum_guard.py", "sloth/etcd/quorum.py")
 
 
 def restart_first(states):

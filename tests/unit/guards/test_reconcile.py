@@ -8,16 +8,16 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.kube import ApiError
-from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.plan import Change
+from sloth.kube.applying.apply_set_members import Entry
+from sloth.kube.applying.parse_manifests import Manifest
+from sloth.kube.applying.plan_types import Change
 from sloth.kube.faults import UnknownKindError
 from sloth.kube.losses import Loss
 from sloth.model.addon_plan import AddonLoss, AddonPlan
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
+from sloth.model.local_volume_types import Volume
 from sloth.model.plan import MachineChange
 from sloth.model.up_plan import ManagedPlan, UpPlan
-from sloth.model.volume import Volume
 from sloth.operations.reconcile import actions, manifest_checks
 from sloth.operations.reconcile.preview import ObjectPreview, list_spec_risks
 from tests.unit.guards.refusal import refused

@@ -6,20 +6,20 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from sloth.fleet import access_review
-from sloth.fleet.actor import OWNER, Actor
+from sloth.fleet import authorize_sloth_operations
+from sloth.fleet.acting_user import OWNER, Actor
 from sloth.kube.connection import Connection, Impersonation
 from sloth.model.secret import Secret
 from sloth.model.spec import OidcSpec
-from sloth.operations.logins.login import validate_login
+from sloth.operations.logins.validate_user_and_groups import validate_login
 from tests.unit.guards.refusal import refused
 
 COVERS = (
-    "sloth/operations/logins/login.py",
-    "sloth/operations/logins/permissions.py",
-    "sloth/fleet/actor.py",
-    "sloth/fleet/access_review.py",
-    "sloth/fleet/permitted_lists.py",
+    "sloth/operations/logins/validate_user_and_groups.py",
+    "sloth/operations/logins/list_bound_rbac_roles.py",
+    "sloth/fleet/acting_user.py",
+    "sloth/fleet/authorize_sloth_operations.py",
+    "sloth/fleet/list_permitted_objects.py",
 )
 
 USERS = [Actor("ana", token=Secret("t")), Actor("ana", acting_as=Impersonation(user="ana"))]
@@ -28,7 +28,7 @@ OIDC = OidcSpec(issuer="https://id.example.com", client_id="sloth", username_pre
 
 def require(actor, status):
     client = SimpleNamespace(create=AsyncMock(return_value={"status": status}))
-    asyncio.run(access_review.require_permission(actor, client, "create", "backups"))
+    asyncio.run(authorize_sloth_operations.require_permission(actor, client, "create", "backups"))
     return [call.args[0]["spec"]["resourceAttributes"] for call in client.create.call_args_list]
 
 

@@ -6,24 +6,30 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.cluster.volume_loss import Loss, find_volume_loss, refuse_data_loss, require_known_loss, warn_of_stray_directories
+from sloth.cluster.predict_volume_loss import (
+    Loss,
+    find_volume_loss,
+    refuse_data_loss,
+    require_known_loss,
+    warn_of_stray_directories,
+)
 from sloth.errors import Interrupted, KubernetesError, ManyErrors
-from sloth.model.cloud import Found
-from sloth.model.options import Options
-from sloth.model.phase import Api, Say, SurveyDisks, SurveyMachines
-from sloth.model.user import digest_losses
-from sloth.model.volume import Volume
+from sloth.model.cloud_plugin_types import Found
+from sloth.model.common_command_options import Options
+from sloth.model.local_volume_types import Volume
+from sloth.model.phase_and_request_types import Api, Say, SurveyDisks, SurveyMachines
+from sloth.model.user_interaction import digest_losses
 from sloth.phases.volumes.guard import guard_volumes
-from sloth.phases.volumes.kept_volumes import RestoreKeptVolumes
+from sloth.phases.volumes.restore_on_replacement_nodes import RestoreKeptVolumes
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Named, Player, cluster
 
 COVERS = (
     "sloth/phases/volumes/guard.py",
-    "sloth/phases/volumes/kept_volumes.py",
-    "sloth/phases/volumes/local_volumes.py",
-    "sloth/cluster/volume_loss.py",
-    "sloth/model/volume.py",
+    "sloth/phases/volumes/restore_on_replacement_nodes.py",
+    "sloth/phases/volumes/list_local_volumes.py",
+    "sloth/cluster/predict_volume_loss.py",
+    "sloth/model/local_volume_types.py",
 )
 
 NAMES = ("cp-1", "cp-2", "cp-3", "cp-4", "work-1", "work-2")

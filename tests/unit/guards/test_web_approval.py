@@ -9,19 +9,19 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from sloth.fleet import Actor, ClusterInfo
+from sloth.fleet.changes.apply_uploaded_manifests import Upload
 from sloth.fleet.changes.draft import Draft, Step
-from sloth.fleet.changes.upload import Upload
 from sloth.fleet.plans.store import PlanStore
-from sloth.fleet.scope import Scope
-from sloth.kube.applying.inventory import Entry
-from sloth.model.options import Options
+from sloth.fleet.request_scope import Scope
+from sloth.kube.applying.apply_set_members import Entry
+from sloth.model.common_command_options import Options
 from sloth.web.plans import Planner
 from tests.unit.guards.refusal import refused
 
 COVERS = (
     "sloth/web/plans.py",
     "sloth/fleet/plans/store.py",
-    "sloth/fleet/plans/previews.py",
+    "sloth/fleet/plans/store_previewed_changes.py",
     "sloth/fleet/plans/confirmation_name.py",
     "sloth/fleet/changes",
 )
@@ -44,7 +44,7 @@ class Preview:
         self.source = Upload([("manifest", VALUE.encode())], "shop")
         monkeypatch.setattr(Upload, "compare", self.compare)
         self.digest = asyncio.run(self.planner().plan(self.source)).digest
-        monkeypatch.setattr("sloth.fleet.plans.previews._KEY", b"of another process")
+        monkeypatch.setattr("sloth.fleet.plans.store_previewed_changes._KEY", b"of another process")
 
     def planner(self, owner=OWNER):
         client = Mock()

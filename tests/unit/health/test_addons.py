@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.health.addons import check_addons
-from sloth.health.cluster_view import ADDONS
+from sloth.health.rule_input_types import ADDONS
 from sloth.model.addon_settings import IgnoreRule
 from sloth.model.spec import AddonSpec
 from tests.unit.health.views import healthy_view, told_by_all

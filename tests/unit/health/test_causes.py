@@ -6,19 +6,23 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.health.causes import find_causes
-from sloth.health.cluster_view import ADDONS, NODES, PODS, STATUS, SYSTEM, UNREACHABLE_CODE, UNREACHABLE_REASON
-from sloth.health.finding import warning
-from sloth.health.report import assess_health
-from sloth.model.facts import Facts
-from sloth.model.maintenance import MaintenanceSpec
+from sloth.health.find_root_causes import find_causes
+from sloth.health.finding_constructors import warning
+from sloth.health.rule_input_types import ADDONS, NODES, PODS, STATUS, SYSTEM, UNREACHABLE_CODE, UNREACHABLE_REASON
+from sloth.health.run_rules_and_report import assess_health
+from sloth.model.maintenance_settings import MaintenanceSpec
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.os_updates import UpdateProgress
 from sloth.model.pending_change import PendingChange
 from sloth.operations.health.problem_summary import summarize_causes
-from sloth.operations.maintenance.problems import group_findings
+from sloth.operations.maintenance.select_problems_to_notify import group_findings
 from tests.unit.health.views import healthy_view, object_line, pod_line, status, system_answer, told, told_by_all
 
-COVERS = ("sloth/operations/health/problem_summary.py", "sloth/operations/maintenance/problems.py", "sloth/model/maintenance.py")
+COVERS = (
+    "sloth/operations/health/problem_summary.py",
+    "sloth/operations/maintenance/select_problems_to_notify.py",
+    "sloth/model/maintenance_settings.py",
+)
 
 UPDATE = UpdateProgress(note="update", remaining=("cp-1",), begun=("cp-1",))
 

@@ -5,19 +5,19 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.addon_manager.definition import load_addon
-from sloth.addon_manager.render import render_file
-from sloth.applications.certificate_issuance import CERTIFICATES, read_issuance, restart_issuance
-from sloth.applications.ingress import await_certificate, render_ingress_objects
-from sloth.cluster.change import certificate_retry
-from sloth.health.applications.rules import check_site
-from sloth.health.observation import Observation, Site
+from sloth.addon_manager.render_manifest_templates import render_file
+from sloth.applications.diagnose_and_retry_certificates import CERTIFICATES, read_issuance, restart_issuance
+from sloth.applications.render_site_ingress import await_certificate, render_ingress_objects
+from sloth.cluster.change import retry_cert_manager_issuance
+from sloth.health.app_observation_types import Observation, Site
+from sloth.health.applications.site_and_deploy_checks import check_site
 from sloth.kube import Client, threads
 from sloth.testing.kube import FakeKube
 
 COVERS = (
-    "sloth/applications/ingress.py",
-    "sloth/applications/certificate_issuance.py",
-    "sloth/cluster/change/certificate_retry.py",
+    "sloth/applications/render_site_ingress.py",
+    "sloth/applications/diagnose_and_retry_certificates.py",
+    "sloth/cluster/change/retry_cert_manager_issuance.py",
 )
 DOMAINS = ["shop.test", "www.shop.test"]
 KINDS = {"Certificate": "", "CertificateRequest": "", "ClusterIssuer": "", "Challenge": "acme."}
@@ -160,11 +160,11 @@ def test_up_starts_one_attempt_unless_the_same_run_has_requested_the_certificate
     fail(client)
     said = []
     monkeypatch.setattr(threads, "sleep", lambda _: fail(client, 2))
-    monkeypatch.setattr(certificate_retry, "query_api", lambda _context, _cluster, _title, work: work(client))
+    monkeypatch.setattr(retry_cert_manager_issuance, "query_api", lambda _context, _cluster, _title, work: work(client))
     context = SimpleNamespace(options=SimpleNamespace(user=SimpleNamespace(notify=said.append)))
     result = SimpleNamespace(cluster=None, data={"addons": [{"name": "shop", "objects": changes}]})
     seen = Observation(namespace="default", site=Site(domains=DOMAINS, issuance=read_issuance(ingress, client)))
-    certificate_retry.retry_certificates(context, result, {"shop": seen})
+    retry_cert_manager_issuance.retry_certificates(context, result, {"shop": seen})
     failures = client.get(CERTIFICATES, "shop-tls", "default")["status"]["failedIssuanceAttempts"]
     assert (len(said), failures, read_issuing(client)["status"]) == (restarts, 1 + restarts, "False")
 

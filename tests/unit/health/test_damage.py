@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.health.data_corruption import find_corruption_message
+from sloth.health.detect_corruption_in_logs import find_corruption_message
 
 STAMP = "2026-07-01T10:00:00.000000000Z stderr F "
 

@@ -4,19 +4,19 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.addon_manager.ingress import list_dns_targets, list_site_addresses
+from sloth.addon_manager.locate_ingress_controller import list_dns_targets, list_site_addresses
 from sloth.applications.pod_placement import with_dns_targets
 from sloth.applications.render import COMPONENT, build_pod_selector
-from sloth.health.applications.node_dependencies import describe_dependencies, find_dependencies, predict_dependencies
+from sloth.health.applications.single_points_of_failure import describe_dependencies, find_dependencies, predict_dependencies
 from sloth.model.spec import AddonSpec
-from sloth.runtime.application_dependencies import _find_dns_dependency
+from sloth.runtime.app_node_dependency_report import _find_dns_dependency
 from tests.assistant.clusters import HOST, node, pod, snapshot
 from tests.unit.autoscaler.test_kept_nodes import SCALED, SPOT, make_cluster
 
 COVERS = (
-    "sloth/health/applications/node_dependencies.py",
-    "sloth/runtime/application_dependencies.py",
-    "sloth/addon_manager/site_address.py",
+    "sloth/health/applications/single_points_of_failure.py",
+    "sloth/runtime/app_node_dependency_report.py",
+    "sloth/addon_manager/choose_nodes_for_dns_records.py",
 )
 SPEC = make_cluster({}).spec
 

@@ -7,14 +7,18 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.health.cluster_view import ETCD_LOG, MEMBERS, STATUS, UNREACHABLE_REASON
-from sloth.health.report import assess_health
-from sloth.model.facts import Facts
+from sloth.health.rule_input_types import ETCD_LOG, MEMBERS, STATUS, UNREACHABLE_REASON
+from sloth.health.run_rules_and_report import assess_health
+from sloth.model.node_inspection_facts import Facts
 from sloth.operations.recover.diagnosis import REPAIR_ORDER, DiagnosisInput, diagnose
 from tests.unit.health.test_rules import with_etcd
 from tests.unit.health.views import certificate, healthy_view, member, status, told, told_by_all
 
-COVERS = ("sloth/operations/recover/diagnosis.py", "sloth/health/containerd.py", "sloth/model/unregistered_nodes.py")
+COVERS = (
+    "sloth/operations/recover/diagnosis.py",
+    "sloth/health/containerd_database_damage.py",
+    "sloth/model/unregistered_nodes.py",
+)
 
 ALL = [member(n, f"cp-{n}") for n in (1, 2, 3)]
 

@@ -4,8 +4,8 @@ import cProfile
 import subprocess
 from dataclasses import replace
 
+from sloth.health.machine_readable_result import build_probe_result
 from sloth.health.mesh import PING_SAMPLE_SIZE, SAMPLED_PROBE, check_mesh
-from sloth.health.probe import build_probe_result
 from tests.unit.health.views import healthy_view, told
 
 

@@ -7,17 +7,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.health.cluster_view import PODS
-from sloth.health.probe import build_probe_result
-from sloth.health.report import assess_health
+from sloth.health.machine_readable_result import build_probe_result
+from sloth.health.rule_input_types import PODS
+from sloth.health.run_rules_and_report import assess_health
 from sloth.kube.workloads.custom_kind_states import RULES
-from sloth.kube.workloads.job_runs import drop_outdated_runs
+from sloth.kube.workloads.find_hung_and_outdated_runs import drop_outdated_runs
 from sloth.kube.workloads.object_health import summarize_state
-from sloth.kube.workloads.problems import SEVERITIES, find_problem
 from sloth.kube.workloads.status_conventions import judge_condition
-from sloth.model.node_selection import matches_affinity_terms
+from sloth.kube.workloads.unhealthy_state_to_finding import SEVERITIES, find_problem
+from sloth.model.match_affinity_and_taints import matches_affinity_terms
 from sloth.model.severity import Severity
-from sloth.web.overview.probe_rules import split_problems_and_risks
+from sloth.web.overview.find_problems_in_node_facts import split_problems_and_risks
 from tests.unit.health.views import healthy_view, pod_line, told, told_by_all
 from tests.web.states import BROKEN, LONG_AGO, ODD, VELERO, Case, says
 
@@ -25,9 +25,9 @@ COVERS = (
     "sloth/kube/workloads/object_health.py",
     "sloth/kube/workloads/status_conventions.py",
     "sloth/kube/workloads/custom_kind_states.py",
-    "sloth/kube/workloads/problems.py",
-    "sloth/kube/workloads/job_runs.py",
-    "sloth/model/node_selection.py",
+    "sloth/kube/workloads/unhealthy_state_to_finding.py",
+    "sloth/kube/workloads/find_hung_and_outdated_runs.py",
+    "sloth/model/match_affinity_and_taints.py",
 )
 
 THEN = datetime.fromisoformat(LONG_AGO)

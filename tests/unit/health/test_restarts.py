@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sloth.kube.workloads.object_health import summarize_state
-from sloth.kube.workloads.problems import find_problem
+from sloth.kube.workloads.unhealthy_state_to_finding import find_problem
 
 NOW = datetime(2026, 3, 2, tzinfo=UTC)
 

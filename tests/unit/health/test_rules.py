@@ -5,15 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.health.certificates import build_certificate_query, list_certificates
-from sloth.health.cluster_view import ETCD_LOG, MEMBERS, NODES, PODS, STATUS, UNREACHABLE_REASON
+from sloth.health.certificate_expiry import build_certificate_query, list_certificates
 from sloth.health.etcd import find_leader_name, read_members
 from sloth.health.mesh import list_pair_rows
-from sloth.health.report import assess_health
-from sloth.model.facts import Facts
+from sloth.health.rule_input_types import ETCD_LOG, MEMBERS, NODES, PODS, STATUS, UNREACHABLE_REASON
+from sloth.health.run_rules_and_report import assess_health
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec, KubernetesSpec
-from sloth.testing.contract import reads_only
+from sloth.testing.plugin_contract_checks import reads_only
 from tests.unit.health.views import FILES, NOW, certificate, healthy_view, member, node_line, pod_line, status, told, told_by_all
 
 

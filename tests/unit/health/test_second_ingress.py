@@ -4,12 +4,12 @@ import json
 
 import pytest
 
-from sloth.applications.domain_ownership import Assignments, choose_owners
+from sloth.applications.enforce_domain_ownership import Assignments, choose_owners
+from sloth.health.app_observation_types import Observation
 from sloth.health.applications.competing_ingresses import find_competing_ingresses
-from sloth.health.applications.rules import check_site
-from sloth.health.observation import Observation
+from sloth.health.applications.site_and_deploy_checks import check_site
 
-COVERS = ("sloth/health/applications/competing_ingresses.py", "sloth/applications/domain_ownership.py")
+COVERS = ("sloth/health/applications/competing_ingresses.py", "sloth/applications/enforce_domain_ownership.py")
 
 
 def ingress(namespace, host, path="/", labels=None, **spec):

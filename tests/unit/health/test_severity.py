@@ -5,8 +5,8 @@ from dataclasses import replace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.health.report import assess_health
-from sloth.model.facts import Facts
+from sloth.health.run_rules_and_report import assess_health
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.severity import Severity, find_worst_severity
 from tests.unit.health.views import healthy_view, told
 

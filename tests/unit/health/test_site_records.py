@@ -6,15 +6,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.change import public_route
-from sloth.health.cluster_view import View
-from sloth.health.observation import Observation, ServedCertificate, Site, Visit
-from sloth.model.record import Record
+from sloth.cluster.change import check_public_site_access
+from sloth.health.app_observation_types import Observation, ServedCertificate, Site, Visit
+from sloth.health.rule_input_types import View
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import AddonSpec
-from sloth.operations.health import actions, site_dns
+from sloth.operations.health import actions, check_site_dns_records
 from tests.unit.autoscaler.test_kept_nodes import SCALED, make_cluster
 
-COVERS = ("sloth/operations/health/site_dns.py", "sloth/operations/health/actions.py")
+COVERS = ("sloth/operations/health/check_site_dns_records.py", "sloth/operations/health/actions.py")
 
 DOMAIN, NODE, SECOND, OTHER = "shop.example.com", "192.0.2.1", "192.0.2.2", "203.0.113.9"
 OWN, CDN, STRANGER = (
@@ -26,14 +26,14 @@ OWN, CDN, STRANGER = (
 def net(monkeypatch):
     """A zone, the certificates that addresses serve, and the addresses that were asked for one."""
     made = SimpleNamespace(zone={}, served={}, asked=[])
-    monkeypatch.setattr(public_route, "resolve_hostname", lambda name: made.zone.get(name, []))
+    monkeypatch.setattr(check_public_site_access, "resolve_hostname", lambda name: made.zone.get(name, []))
     monkeypatch.setattr(
-        public_route, "fetch_certificate", lambda address, _: made.asked.append(address) or made.served.get(address)
+        check_public_site_access, "fetch_certificate", lambda address, _: made.asked.append(address) or made.served.get(address)
     )
-    monkeypatch.setattr(site_dns, "_LOOKUP_SECONDS", 60)
+    monkeypatch.setattr(check_site_dns_records, "_LOOKUP_SECONDS", 60)
     # The ranges for documentation play the public addresses.
     monkeypatch.setattr(
-        site_dns, "_classify_address", lambda address: (6 if ":" in address else 4, not address.startswith("10."))
+        check_site_dns_records, "_classify_address", lambda address: (6 if ":" in address else 4, not address.startswith("10."))
     )
     return made
 
@@ -44,7 +44,9 @@ def make_view(published, domain=DOMAIN):
 
 
 def check(cluster=None, published=NODE, domain=DOMAIN):
-    found = site_dns.check_dns_records(make_view(published, domain), cluster or make_cluster({}, {}), site_dns.DnsLookups())
+    found = check_site_dns_records.check_dns_records(
+        make_view(published, domain), cluster or make_cluster({}, {}), check_site_dns_records.DnsLookups()
+    )
     return [each.summary for each in found]
 
 
@@ -89,8 +91,8 @@ def test_record_of_a_node_that_may_be_scaled_away(net):
 
 def test_hanging_resolver_is_not_awaited(monkeypatch):
     released = threading.Event()
-    monkeypatch.setattr(public_route, "resolve_hostname", lambda _: released.wait() and [OTHER])
-    monkeypatch.setattr(site_dns, "_LOOKUP_SECONDS", 0)
+    monkeypatch.setattr(check_public_site_access, "resolve_hostname", lambda _: released.wait() and [OTHER])
+    monkeypatch.setattr(check_site_dns_records, "_LOOKUP_SECONDS", 0)
     try:
         assert check() == []
     finally:
@@ -100,7 +102,7 @@ def test_hanging_resolver_is_not_awaited(monkeypatch):
 def test_status_resolves_while_it_probes_and_reports_the_record(net, monkeypatch):
     made, looked_up = make_cluster({}), threading.Event()
     spec = replace(made.spec, addons=(*made.spec.addons, AddonSpec(name="shop", use="app", values={"domain": DOMAIN})))
-    monkeypatch.setattr(public_route, "resolve_hostname", lambda _: looked_up.set() or [OTHER])
+    monkeypatch.setattr(check_public_site_access, "resolve_hostname", lambda _: looked_up.set() or [OTHER])
     monkeypatch.setattr(actions, "probe_cluster_health", lambda *_, **__: looked_up.wait(60) and (make_view(NODE), made))
     monkeypatch.setattr(actions, "_describe_nodes", lambda *_: {})
     monkeypatch.setattr(actions, "add_selection_options", lambda hint, _: hint)

@@ -5,13 +5,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.cluster.change import site_checks
-from sloth.health.observation import Observation, Site, Visit
+from sloth.cluster.change import check_websites_after_up
+from sloth.health.app_observation_types import Observation, Site, Visit
+from sloth.model.local_volume_types import Volume, VolumeMove
 from sloth.model.spec import AddonSpec
-from sloth.model.volume import Volume, VolumeMove
 from tests.unit.distributions.kubeadm.clusters import cluster
 
-COVERS = ("sloth/cluster/change/site_checks.py",)
+COVERS = ("sloth/cluster/change/check_websites_after_up.py",)
 
 MOVE = VolumeMove(volume=Volume(name="orders", nodes=("control-1",)), receiver="control-2", size=1, group="orders")
 
@@ -20,12 +20,12 @@ def observe(monkeypatch, statuses, *, moves=(MOVE,), deployed=(), replicas=1):
     """Return the status that `up` reports for a site that responds with these statuses in turn."""
     visits = (Visit(status=status, failure="" if status == 200 else f"responds with {status}") for status in statuses)
     seen = ({"shop": Observation(site=Site(domains=["shop.test"], visit=visit))} for visit in visits)
-    monkeypatch.setattr(site_checks, "observe_applications", lambda *_: next(seen))
-    monkeypatch.setattr(site_checks, "list_applications", lambda *_: ["shop"])
-    monkeypatch.setattr(site_checks, "sleep", lambda _seconds: None)
+    monkeypatch.setattr(check_websites_after_up, "observe_applications", lambda *_: next(seen))
+    monkeypatch.setattr(check_websites_after_up, "list_applications", lambda *_: ["shop"])
+    monkeypatch.setattr(check_websites_after_up, "sleep", lambda _seconds: None)
     made = cluster(1, 0)
     spec = replace(made.spec, addons=(AddonSpec(name="shop", use="app", values={"replicas": replicas}),))
-    return site_checks._observe_until_settled(Mock(), replace(made, spec=spec, moved_volumes=moves), deployed)[
+    return check_websites_after_up._observe_until_settled(Mock(), replace(made, spec=spec, moved_volumes=moves), deployed)[
         "shop"
     ].site.visit.status
 

@@ -5,13 +5,13 @@ from types import SimpleNamespace
 
 from msgspec.structs import replace
 
-from sloth.assistant.diagnosis import other_kinds
+from sloth.assistant.diagnosis import list_other_unhealthy_objects
 from sloth.assistant.diagnosis.cluster_reader import Reader
 from sloth.assistant.object_lookup import find_builtin_resource
 from sloth.web.overview import cache
 from tests.web.states import VELERO, Case
 
-COVERS = ("sloth/assistant/diagnosis/other_kinds.py", "sloth/assistant/diagnosis/cluster_reader.py")
+COVERS = ("sloth/assistant/diagnosis/list_other_unhealthy_objects.py", "sloth/assistant/diagnosis/cluster_reader.py")
 
 
 def survey(objects):
@@ -29,7 +29,7 @@ def survey(objects):
             yield item
 
     reader = Reader(SimpleNamespace(client=SimpleNamespace(resources=resources, each=each)))
-    found = asyncio.run(other_kinds.list_unhealthy_objects(reader, "*"))
+    found = asyncio.run(list_other_unhealthy_objects.list_unhealthy_objects(reader, "*"))
     return [item["metadata"]["name"] for item in found], reader.failed
 
 
@@ -51,7 +51,7 @@ def test_a_long_history_is_no_flood():
 
 
 def test_kinds_beyond_the_deadline_are_one_failure(monkeypatch):
-    monkeypatch.setattr(other_kinds, "_SECONDS", 0.05)
+    monkeypatch.setattr(list_other_unhealthy_objects, "_SECONDS", 0.05)
     names, failed = survey({"backups": build("daily", "Failed"), **{f"silent{number}": None for number in range(300)}})
     assert (names, list(failed)) == (["daily"], ["300 kinds"])
     assert "(300 kinds)" in failed["300 kinds"]

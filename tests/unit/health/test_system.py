@@ -5,15 +5,15 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.health.cluster_view import PODS, SYSTEM, Managed
-from sloth.health.report import assess_health
+from sloth.health.rule_input_types import PODS, SYSTEM, Managed
+from sloth.health.run_rules_and_report import assess_health
 from sloth.health.system_workloads import read_system_objects
-from sloth.model.kube_proxy import KubeProxySpec
+from sloth.model.kube_proxy_settings import KubeProxySpec
 from sloth.model.node import Machine, Node
 from sloth.model.spec import ClusterSpec, KubernetesSpec, NetworkSpec
 from tests.unit.health.views import healthy_view, object_line, pod_line, system_answer, told_by_all
 
-COVERS = ("sloth/model/kube_proxy.py",)
+COVERS = ("sloth/model/kube_proxy_settings.py",)
 
 REFUSED = [{"type": "ReplicaFailure", "status": "True", "message": "exceeded quota"}]
 STALLED = [{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]

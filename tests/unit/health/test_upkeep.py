@@ -5,15 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.health import hosts, maintenance
-from sloth.health.report import assess_health
-from sloth.model.facts import Facts
-from sloth.model.maintenance import MAINTENANCE_TIMER, MaintenanceSpec
+from sloth.health import disk_clock_kernel_checks, maintenance
+from sloth.health.run_rules_and_report import assess_health
+from sloth.model.maintenance_settings import MAINTENANCE_TIMER, MaintenanceSpec
 from sloth.model.maintenance_state import MaintenanceState
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.spec import ClusterSpec
 from tests.unit.health.views import NOW, healthy_view, told
 
-COVERS = ("sloth/health/hosts.py", "sloth/health/maintenance.py")
+COVERS = ("sloth/health/disk_clock_kernel_checks.py", "sloth/health/maintenance.py")
 
 WITH_ROUNDS = ClusterSpec(name="shop", maintenance=MaintenanceSpec(window="0 3 * * 0"))
 
@@ -42,7 +42,7 @@ def test_separate_boot_needs_room_for_its_largest_kernel_and_initramfs(tmp_path,
     for name, size in {"vmlinuz-1": 1024, "vmlinuz-2": 512, "initrd.img-1": 256, "initrd.img-2": 2048}.items():
         (tmp_path / name).write_bytes(b"x" * size * 1024)
     df = f"echo head; echo disk 9000 1 {free} 1% /" if free else "exit 1"
-    script = hosts.PROBE.replace(" /boot", f" {tmp_path}")
+    script = disk_clock_kernel_checks.PROBE.replace(" /boot", f" {tmp_path}")
     said = run_probe(tmp_path, script, mountpoint=str(is_separate).lower(), df=df)
     assert list_problems(told(healthy_view(), "work-1", values={"boot_space": said.get("boot_space")})) == problems
 

@@ -11,11 +11,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from sloth.certificates.certificate_file import CertificateFile
-from sloth.health.cluster_view import MEMBERS, NODES, PODS, STATUS, SYSTEM, View
-from sloth.health.hosts import EXAMPLE
-from sloth.model.facts import Facts
+from sloth.certificates.node_certificate_file_type import CertificateFile
+from sloth.health.disk_clock_kernel_checks import EXAMPLE
+from sloth.health.rule_input_types import MEMBERS, NODES, PODS, STATUS, SYSTEM, View
 from sloth.model.node import Lease
+from sloth.model.node_inspection_facts import Facts
 
 NOW = 1_800_000_000.0
 VERSION = "v1.36.3"

@@ -1,7 +1,7 @@
 COVERS = (
     "sloth/operations/images",
     "sloth/runtime/images",
-    "sloth/runtime/image_archives.py",
-    "sloth/phases/hosts/loaded_images.py",
+    "sloth/runtime/store_loaded_image_archives.py",
+    "sloth/phases/hosts/copy_images_to_new_nodes.py",
     "sloth/model/loaded_image.py",
 )

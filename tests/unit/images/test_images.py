@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import UsageError
-from sloth.model.step import Ask, Do, Result, Upload
-from sloth.phases.hosts import loaded_images
-from sloth.runtime.images.archive import Archive, full_name, open_image_archive
-from sloth.runtime.images.phases import List, Load, Remove, get_ctr_command
+from sloth.model.node_step_types import Ask, Do, Result, Upload
+from sloth.phases.hosts import copy_images_to_new_nodes
+from sloth.runtime.images.load_list_remove_phases import List, Load, Remove, get_ctr_command
+from sloth.runtime.images.read_archive import Archive, full_name, open_image_archive
 from tests import tools
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 
@@ -200,8 +200,8 @@ def test_compressed_archive_goes_to_nodes_as_a_plain_one(tmp_path, compress, mon
 
 
 def test_failed_import_leaves_no_archive_on_the_node(tmp_path, monkeypatch):
-    monkeypatch.setattr(loaded_images, "_FOLDER", str(tmp_path))
-    upload, step = loaded_images.build_image_import_steps("false", "a.tar", "0" * 64, ["shop"])
+    monkeypatch.setattr(copy_images_to_new_nodes, "_FOLDER", str(tmp_path))
+    upload, step = copy_images_to_new_nodes.build_image_import_steps("false", "a.tar", "0" * 64, ["shop"])
     Path(upload.path).touch()
     assert subprocess.run(["sh", "-ec", step.run], check=False).returncode == 1
     assert not Path(upload.path).exists()

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import StateError
-from sloth.model.facts import Facts
 from sloth.model.loaded_image import KeptImage
-from sloth.model.phase import Say
-from sloth.model.step import Upload
-from sloth.phases.hosts.loaded_images import LoadedImages
-from sloth.runtime.image_archives import KeptImages
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Upload
+from sloth.model.phase_and_request_types import Say
+from sloth.phases.hosts.copy_images_to_new_nodes import LoadedImages
+from sloth.runtime.store_loaded_image_archives import KeptImages
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 
 MEMBER, NEW = Facts(values={"kube.state": "joined", "booted": "2026-01-01T00:00:00Z"}), Facts(values={"kube.state": "none"})

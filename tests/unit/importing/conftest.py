@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from sloth.operations.importing import kubernetes
+from sloth.operations.importing import common_kubernetes_settings
 from sloth.operations.importing.actions import import_spec
 
 SAMPLES = Path(__file__).parent / "samples"
@@ -33,7 +33,7 @@ def edit(sample, old, new):
 @pytest.fixture(autouse=True)
 def fixed_day(monkeypatch):
     """Which versions have support depends on the day."""
-    monkeypatch.setattr(kubernetes, "read_today", lambda: date(2026, 12, 30))
+    monkeypatch.setattr(common_kubernetes_settings, "read_today", lambda: date(2026, 12, 30))
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from sloth.config.load import load
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 
 CLUSTERS = yaml.safe_load(Path(__file__).with_name("clusters_in_use.yaml").read_text())
 

@@ -6,9 +6,9 @@ from datetime import date
 import pytest
 import yaml
 
-from sloth.config.yaml_tree import Mark, build_tree, format_path
+from sloth.config.yaml_tree_with_positions import Mark, build_tree, format_path
 from sloth.errors import ConfigError
-from sloth.operations.importing import kubernetes
+from sloth.operations.importing import common_kubernetes_settings
 from tests.unit.importing.conftest import MARK, SAMPLES, edit, read_result
 
 YAML_SAMPLES = ["k0sctl.yaml", "kind.yaml", "hetzner.yaml", "eksctl.yaml", "k3s/inventory.yaml"]
@@ -99,7 +99,7 @@ def test_what_validation_refuses_is_reported_with_its_reason(convert):
     ],
 )
 def test_a_pool_that_cannot_be_autoscaled_keeps_its_size(sample, old, new, convert, monkeypatch):
-    monkeypatch.setattr(kubernetes, "read_today", lambda: date(2026, 1, 1))
+    monkeypatch.setattr(common_kubernetes_settings, "read_today", lambda: date(2026, 1, 1))
     text = edit(sample, old, new).replace('"1.36"', '"1.33"')  # older than any release of eks-autoscaler
     assert [pool["count"] for pool in convert(text).spec["pools"] if pool["name"] == "batch"] == [3]
 

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from sloth.errors import ConfigError
-from sloth.operations.importing.kubernetes import NO_ACCESS_CIDR
+from sloth.operations.importing.common_kubernetes_settings import NO_ACCESS_CIDR
 from tests.unit.importing.conftest import edit
 
 HOOK = ("k0sctl.yaml", "apt-get install -y nfs-common")

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from sloth.operations.importing.ansible.files import read_inventory
+from sloth.operations.importing.ansible.read_inventory_files import read_inventory
 from tests import tools
 
 INI = """

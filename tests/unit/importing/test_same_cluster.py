@@ -6,7 +6,7 @@ from datetime import date
 import pytest
 import yaml
 
-from sloth.operations.importing import kubernetes
+from sloth.operations.importing import common_kubernetes_settings
 from tests.unit.importing.conftest import MARK, edit, read_result
 
 # The layout of kubespray's sample since 2.27: no section for k8s_cluster, and its variables in a folder.
@@ -207,7 +207,7 @@ def test_a_pair_of_kubelet_settings_stays_or_goes_as_a_whole(pair, is_kept, k0sc
     ],
 )
 def test_a_version_past_its_support_becomes_the_newest(old, day, new, k0sctl, monkeypatch):
-    monkeypatch.setattr(kubernetes, "read_today", lambda: day)
+    monkeypatch.setattr(common_kubernetes_settings, "read_today", lambda: day)
     assert k0sctl(version=old).spec["kubernetes"]["version"] == new
 
 

@@ -8,11 +8,11 @@ from typing import Any
 
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.k3s_family.distribution import K3sFamily
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node, Profile
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.node_step_types import Do, Put, Script, Step
 from sloth.model.secret import Secret
-from sloth.model.step import Do, Put, Script, Step
 from sloth.registry import distribution
 from tests.unit.distributions.kubeadm import clusters
 

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.step import Do, Upload
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.node_step_types import Do, Upload
 from tests.unit.k3s_family.clusters import K3S, RKE2, cluster
 
 IMAGE = Artifact(

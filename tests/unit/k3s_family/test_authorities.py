@@ -9,18 +9,18 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from sloth.certificates.ca_rotation import STAGES, Rotation
-from sloth.certificates.distribution_capabilities import CrossSigns, RotatesAuthorities
+from sloth.certificates.ca_rotation_stages import STAGES, Rotation
+from sloth.certificates.distribution_protocols import CrossSigns, RotatesAuthorities
 from sloth.k3s_family.ca_rotation import compute_root_fingerprint
+from sloth.model.node_step_types import Ask, Do, Put, Result, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Wait
 from sloth.operations.certificates.generate_keys import create_ca, create_cross_signed_ca
-from sloth.testing.contract import check_steps
+from sloth.testing.plugin_contract_checks import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import BOTH, K3S, NAMES, cluster, variant_of
 
-COVERS = ("sloth/certificates/ca_rotation_steps.py", "sloth/operations/certificates/generate_keys.py")
+COVERS = ("sloth/certificates/spread_rotated_cas_to_pods.py", "sloth/operations/certificates/generate_keys.py")
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 NODES = ("control-1", "control-2", "work-1")

@@ -8,34 +8,34 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.addon_manager.bundled_components import build_disable_settings, build_isolation_facts, list_running_components
 from sloth.addon_manager.definition import CNI, catalogue, load_addon
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.distribution_components import build_disable_settings, build_isolation_facts, list_running_components
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.addon_manager.spec_warnings import list_addon_warnings
-from sloth.addon_manager.storage_classes import list_pending_pvc_warnings
+from sloth.addon_manager.warn_of_missing_storage_class import list_pending_pvc_warnings
 from sloth.artifacts.mirror_layout import Variant
-from sloth.cluster.command_requirements import PLAN, UP
+from sloth.cluster.up_and_plan_requirements import PLAN, UP
+from sloth.config.add_cloud_addons_to_new_spec import disable_bundled_ingress
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load, load_recorded_spec
-from sloth.config.starter_addons import disable_bundled_ingress
 from sloth.config.starter_specs import render_starter_spec, set_distribution
 from sloth.errors import ConfigError
-from sloth.model.artifact import Delivery
 from sloth.model.bundled_components import BUNDLED
-from sloth.model.record import NodeRecord, Record
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from sloth.operations.backup.command_requirements import RESTORE
 from sloth.operations.upgrade.actions import UPGRADE
-from sloth.runtime.addon_notices import check_addons
+from sloth.runtime.collect_addon_warnings import check_addons
 from tests.runner.suites import ROOT
 from tests.unit.k3s_family.clusters import cluster, files
 
 COVERS = (
     "sloth/addon_manager/spec_warnings.py",
-    "sloth/addon_manager/bundled_components.py",
+    "sloth/addon_manager/distribution_components.py",
     "sloth/model/bundled_components.py",
-    "sloth/runtime/addon_notices.py",
-    "sloth/addon_manager/storage_classes.py",
+    "sloth/runtime/collect_addon_warnings.py",
+    "sloth/addon_manager/warn_of_missing_storage_class.py",
 )
 
 MINORS = ("1.35", "1.36", "1.37", "1.38")

@@ -8,7 +8,7 @@ from sloth.addon_manager.spec_warnings import list_addon_warnings
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 
-COVERS = ("sloth/addon_manager/ingress.py",)
+COVERS = ("sloth/addon_manager/locate_ingress_controller.py",)
 
 HETZNER = {"provider": "hcloud", "size": "cx33", "location": "fsn1", "count": 1}
 HOST = {"provider": "ssh", "hosts": [{"name": "rack", "address": "203.0.113.10"}]}

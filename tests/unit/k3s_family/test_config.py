@@ -12,9 +12,9 @@ import pytest
 import yaml
 
 from sloth.contracts.distribution import Distribution
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node, Profile
-from sloth.model.step import Do
+from sloth.model.node_step_types import Do
 from tests.unit.distributions.kubeadm.clusters import kubernetes
 
 from .clusters import BOTH, CONTAINER, K3S, NAMES, RKE2, cluster, commands, files, variant_of

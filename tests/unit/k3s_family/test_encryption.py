@@ -8,8 +8,8 @@ import pytest
 
 from sloth.contracts.lifecycle import EncryptsSecrets, RotatesSecretKeys
 from sloth.errors import KubernetesError
-from sloth.model.step import Do, Wait
-from sloth.testing.contract import check_steps
+from sloth.model.node_step_types import Do, Wait
+from sloth.testing.plugin_contract_checks import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import BOTH, NAMES, cluster, variant_of

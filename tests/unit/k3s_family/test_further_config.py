@@ -8,10 +8,10 @@ import yaml
 
 from sloth.errors import ConfigError
 from sloth.k3s_family.extra_config import KEYS, find_config_problems
-from sloth.model.facts import Facts, Untouched
+from sloth.model.node_inspection_facts import Facts, Untouched
+from sloth.model.node_step_types import Put
 from sloth.model.secret import Secret, mask
 from sloth.model.spec import ClusterSpec, KubernetesSpec
-from sloth.model.step import Put
 from sloth.testing import rehearse
 from tests.unit.k3s_family.clusters import BOTH, K3S, NAMES, files
 from tests.unit.node_setup.test_kube_proxy import cluster_of, config_of

@@ -9,12 +9,12 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.k3s_family.config import AUTHENTICATION
-from sloth.k3s_family.hardening import list_hardening_warnings
-from sloth.model.facts import Facts
+from sloth.k3s_family.cis_hardening import list_hardening_warnings
+from sloth.k3s_family.render_config_files import AUTHENTICATION
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put
 from sloth.model.spec import KubernetesSpec
-from sloth.model.step import Put
-from sloth.node_setup.api_balancer import BALANCER_CONFIG
+from sloth.node_setup.local_api_load_balancer import BALANCER_CONFIG
 from tests.unit.k3s_family import clusters
 from tests.unit.k3s_family.clusters import cluster
 

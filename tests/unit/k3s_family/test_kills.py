@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from sloth.contracts.distribution import Distribution
+from sloth.model.node_step_types import Ask, Do, Put, Result, Script, Step, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Script, Step, Wait
 
 from .clusters import BOTH, INFO, NAMES, cluster, variant_of
 

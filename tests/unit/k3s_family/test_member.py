@@ -10,11 +10,11 @@ import yaml
 
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.errors import KubernetesError, StepError, TooSlow
-from sloth.k3s_family.node_state import build_removed_condition
-from sloth.k3s_family.registration import render_membership_file
+from sloth.k3s_family.join_load_balancer import render_membership_file
+from sloth.k3s_family.node_membership_steps import build_removed_condition
 from sloth.model.node import Node
+from sloth.model.node_step_types import Put, Result
 from sloth.model.secret import Secret, mask
-from sloth.model.step import Put, Result
 from tests.unit.distributions.kubeadm.clusters import facts
 from tests.unit.distributions.kubeadm.run import Run, run
 from tests.unit.distributions.kubeadm.test_leave import etcd

@@ -5,10 +5,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.model.facts import Facts
-from sloth.model.phase import Each
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Each
 from sloth.operations.backup import restore_flow
-from sloth.phases.prepare import Prepare
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 
 from .clusters import BOTH, NAMES, cluster, files, variant_of
 

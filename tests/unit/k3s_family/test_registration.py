@@ -7,8 +7,8 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
-from sloth.k3s_family.registration import render_membership_file
-from sloth.node_setup.api_balancer import BALANCER_CONFIG
+from sloth.k3s_family.join_load_balancer import render_membership_file
+from sloth.node_setup.local_api_load_balancer import BALANCER_CONFIG
 from sloth.node_setup.port_conflicts import listeners
 
 from .clusters import BOTH, NAMES, RKE2, cluster, files, variant_of

@@ -13,19 +13,19 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.mirror import Mirror
+from sloth.artifacts.download_or_build_all import ensure_artifacts
+from sloth.artifacts.download_upstream_releases import parse_published_checksum
+from sloth.artifacts.local_mirror_directory import Mirror
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.provisioning import ensure_artifacts
-from sloth.artifacts.upstream import parse_published_checksum
-from sloth.contracts.artifact_delivery import deliver
+from sloth.contracts.artifact_install_steps import deliver
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Advises, Preloads
 from sloth.errors import MachinesError
 from sloth.k3s_family.releases import Release
-from sloth.model.artifact import Delivery
-from sloth.model.facts import Facts
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do
 from sloth.model.spec import ClusterSpec, KubernetesSpec
-from sloth.model.step import Do
 from sloth.runtime.kubernetes_version import resolve_version
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 from tests.unit.distributions.kubeadm.run import run
@@ -167,7 +167,7 @@ def test_it_is_not_built_from_source(plugin: Distribution, tmp_path: Path) -> No
 
 def test_the_binary_is_taken_out_of_rke2s_archive() -> None:
     from sloth.artifacts.blob_store import Stored
-    from sloth.artifacts.upstream import _extract_member
+    from sloth.artifacts.download_upstream_releases import _extract_member
 
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w:gz") as tar:

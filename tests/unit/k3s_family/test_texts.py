@@ -11,21 +11,21 @@ from shlex import quote
 
 import pytest
 
-from sloth.certificates.distribution_capabilities import Certificates
+from sloth.certificates.distribution_protocols import Certificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd, HasKubectl, Recognizes, Restores, Upgrades
 from sloth.model.node import Node
+from sloth.model.node_step_types import Ask, Do, Put, Result, Step, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Step, Wait
-from sloth.node_setup.api_balancer import BALANCER_CONFIG
-from sloth.phases.hosts.inventory import build_mesh_inventory_steps, build_prepare_inventory_steps
-from sloth.testing.contract import check_steps
+from sloth.node_setup.local_api_load_balancer import BALANCER_CONFIG
+from sloth.phases.hosts.record_changes_for_undo import build_mesh_inventory_steps, build_prepare_inventory_steps
+from sloth.testing.plugin_contract_checks import check_steps
 from tests.unit.distributions.kubeadm.clusters import kubernetes
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import BOTH, CONTAINER, INFO, K3S, NAMES, RKE2, cluster, files, variant_of
 
-COVERS = ("sloth/phases/hosts/inventory.py",)
+COVERS = ("sloth/phases/hosts/record_changes_for_undo.py",)
 
 both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 SNAPSHOT = "/var/lib/sloth/restore"

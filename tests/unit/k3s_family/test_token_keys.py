@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.secret import Secret
-from sloth.operations.certificates import phase_service_account_key
+from sloth.operations.certificates import phase_rotate_service_account_key
 from sloth.operations.certificates.actions import ROTATION_GATES
 from sloth.phases.unfinished_operations import find_blocker
 from tests.unit.distributions.kubeadm.run import run
@@ -15,7 +15,7 @@ from tests.unit.distributions.kubeadm.run import run
 from .clusters import BOTH, K3S, NAMES, RKE2, cluster
 from .token_servers import Servers, Stopped, drive, list_ids
 
-COVERS = ("sloth/operations/certificates/phase_service_account_key.py",)
+COVERS = ("sloth/operations/certificates/phase_rotate_service_account_key.py",)
 
 pytestmark = pytest.mark.needs("openssl")
 
@@ -82,16 +82,16 @@ def test_quorum_guard_also_refuses_the_restart_that_renews_the_tokens_on_a_serve
         return {name: run(script).value for name, script in order.scripts.items()}
 
     of = cluster(K3S, 3)
-    monkeypatch.setattr(phase_service_account_key, "require_working_server", lambda _: of.nodes[0])
-    monkeypatch.setattr(phase_service_account_key, "guard_restart", refuse)
+    monkeypatch.setattr(phase_rotate_service_account_key, "require_working_server", lambda _: of.nodes[0])
+    monkeypatch.setattr(phase_rotate_service_account_key, "guard_restart", refuse)
     joined = {node.name: Facts(values={"kube.state": "joined"}) for node in of.nodes}
     with pytest.raises(Stopped, match="quorum"):
-        drive(phase_service_account_key.RotateTokenKey(K3S)._renew_tokens(replace(of, facts=joined)), obey)
+        drive(phase_rotate_service_account_key.RotateTokenKey(K3S)._renew_tokens(replace(of, facts=joined)), obey)
 
 
 def test_pending_key_that_no_server_has_is_not_brought_back(tmp_path, monkeypatch):
     servers = Servers(K3S, tmp_path, monkeypatch)
-    replaced = phase_service_account_key.create_service_account_key()
+    replaced = phase_rotate_service_account_key.create_service_account_key()
     servers.cluster = replace(servers.cluster, record=replace(servers.cluster.record, service_account_key=replaced))
     servers.rotate()
     servers.assert_rotated()

@@ -8,10 +8,10 @@ import pytest
 
 from sloth.contracts.lifecycle import RevokesTokens, RotatesTokens
 from sloth.errors import KubernetesError
-from sloth.model.join_tokens import JoinTokens
+from sloth.model.join_token_rotation import JoinTokens
+from sloth.model.node_step_types import Ask, Do, Put, Result, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Wait
-from sloth.testing.contract import check_steps
+from sloth.testing.plugin_contract_checks import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import BOTH, K3S, NAMES, cluster, variant_of

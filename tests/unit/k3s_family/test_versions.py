@@ -12,7 +12,7 @@ from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.mirror_layout import Variant
 from sloth.config.load import Loaded, load
 from sloth.errors import ConfigError, SlothError
-from sloth.runtime import artifacts as supply
+from sloth.runtime import fetch_node_artifacts as supply
 from sloth.runtime.kubernetes_version import resolve_version
 from tests.version_data import MINOR
 

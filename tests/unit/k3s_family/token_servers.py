@@ -12,12 +12,12 @@ from dataclasses import replace
 from functools import cache
 from pathlib import Path
 
-from sloth.model.phase import Each, UpdateRecord
+from sloth.model.node_step_types import Ask, Do, Put, Result, Wait
+from sloth.model.phase_and_request_types import Each, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Wait
-from sloth.operations.certificates import phase_service_account_key
+from sloth.operations.certificates import phase_rotate_service_account_key
 from sloth.operations.certificates.generate_keys import create_service_account_key, derive_public_key
-from sloth.testing.contract import check_steps
+from sloth.testing.plugin_contract_checks import check_steps
 
 from .clusters import cluster
 
@@ -68,9 +68,9 @@ class Servers:
         for name in self.names:
             self.write(name, "server/cred/encryption-config.json", "{}")
             self.start(name)
-        monkeypatch.setattr(phase_service_account_key, "require_healthy_control_plane", lambda *_: None)
-        monkeypatch.setattr(phase_service_account_key, "guard_restart", self.guard)
-        monkeypatch.setattr(phase_service_account_key.RotateTokenKey, "_renew_tokens", self.renew_tokens)
+        monkeypatch.setattr(phase_rotate_service_account_key, "require_healthy_control_plane", lambda *_: None)
+        monkeypatch.setattr(phase_rotate_service_account_key, "guard_restart", self.guard)
+        monkeypatch.setattr(phase_rotate_service_account_key.RotateTokenKey, "_renew_tokens", self.renew_tokens)
 
     def guard(self, _plugin, _cluster, _server, node, **_):
         self.guarded = node.name
@@ -98,7 +98,7 @@ class Servers:
         assert all(in_use <= set(ids) for ids in self.loaded.values())
 
     def rotate(self):
-        drive(phase_service_account_key.RotateTokenKey(self.plugin).run(self.cluster), self.obey)
+        drive(phase_rotate_service_account_key.RotateTokenKey(self.plugin).run(self.cluster), self.obey)
 
     def assert_rotated(self):
         """The datastore counts too: servers that restart or join get its keys."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.certificates.distribution_capabilities import Certificates
+from sloth.certificates.distribution_protocols import Certificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Upgrades
-from sloth.model.cluster import Cluster
-from sloth.model.step import Script
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Script
 from tests.unit.distributions.kubeadm.run import Transcript, transcribe
 
 from .clusters import CONTAINER, INFO, cluster, prepared

@@ -8,47 +8,47 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.clouds import public_address
+from sloth.clouds import detect_own_public_ip
 from sloth.config.load import load, load_recorded_spec
-from sloth.contracts import secret_ref
+from sloth.contracts import resolve_secret_references
 from sloth.errors import ConfigError, CredentialsError, StateError
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.maintenance_state import MaintenanceState
 from sloth.model.node import Machine, Node
-from sloth.model.phase import Each, Say, UpdateRecord
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put
+from sloth.model.phase_and_request_types import Each, Say, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Put
-from sloth.node_setup.maintenance import steps
+from sloth.node_setup.maintenance import install_and_remove_steps
 from sloth.operations.backup.drill.drill_spec import build_drill_spec
-from sloth.operations.certificates.phase_rotate import RotateSshKey
-from sloth.operations.maintenance import failed_start
+from sloth.operations.certificates.phase_rotate_tokens_mesh_ssh import RotateSshKey
+from sloth.operations.maintenance import notify_failed_start
 from sloth.phases.hosts.uninstall import clean_removed_host
 from sloth.phases.machines.create import Machines
 from sloth.phases.maintenance.firewall import AllowOwnNode
 from sloth.phases.maintenance.install import CheckMaintenance, InstallMaintenance
-from sloth.phases.plan import plan_node_changes
+from sloth.phases.plan_node_changes import plan_node_changes
 from sloth.runtime.applied_spec import select_upgrade_settings, with_applied_pins
-from sloth.runtime.logins import generate_ssh_key
+from sloth.runtime.build_ssh_logins import generate_ssh_key
+from sloth.runtime.load_spec_and_state import state_of
 from sloth.runtime.maintenance import with_environment
-from sloth.runtime.maintenance.installer import NodeInstaller
 from sloth.runtime.maintenance.node_workspace import enter_node_workspace
-from sloth.runtime.spec import state_of
+from sloth.runtime.maintenance.sloth_on_node_installer import NodeInstaller
 from sloth.runtime.state_sync.replica_format import pack_replica
 from sloth.state.export_file import Export
-from sloth.state.ssh_keys import with_newer_ssh_keys
-from sloth.testing.script import rehearse
+from sloth.state.keep_ssh_key_on_rollback import with_newer_ssh_keys
+from sloth.testing.dry_run_script_steps import rehearse
 
 COVERS = (
     "sloth/phases/maintenance/install.py",
     "sloth/phases/maintenance/firewall.py",
     "sloth/node_setup/maintenance",
     "sloth/cli/node_round.py",
-    "sloth/operations/maintenance/failed_start.py",
+    "sloth/operations/maintenance/notify_failed_start.py",
     "sloth/runtime/applied_spec.py",
     "sloth/operations/backup/drill/drill_spec.py",
-    "sloth/operations/certificates/phase_rotate.py",
+    "sloth/operations/certificates/phase_rotate_tokens_mesh_ssh.py",
 )
 
 URL = "http://127.0.0.1:1/topic"
@@ -74,7 +74,7 @@ def environment(monkeypatch, tmp_path):
     values = {name: f"value of {name}" for name in ("HCLOUD_TOKEN", *map(str.upper, KEYS))}
     monkeypatch.setattr(os, "environ", {**values, "NOTIFY_URL": URL, "HOME": str(tmp_path), "PATH": os.environ["PATH"]})
     monkeypatch.setattr(NodeInstaller, "list_archives", lambda *_: [])
-    monkeypatch.setattr(secret_ref, "_supplied", [])
+    monkeypatch.setattr(resolve_secret_references, "_supplied", [])
     monkeypatch.chdir(tmp_path)
 
 
@@ -193,7 +193,7 @@ def test_new_servers_get_from_a_node_what_a_colleague_lacks():
     _, sent, _ = run(
         InstallMaintenance(make_installer(), generate_ssh_key), make_cluster({"c-1": {f"maintain.file.{name}": "0"}})
     )
-    secret = Put(path=f"{steps.SECRETS}/{name}", content=Secret("held"), mode=0o600)
+    secret = Put(path=f"{install_and_remove_steps.SECRETS}/{name}", content=Secret("held"), mode=0o600)
     assert secret in sent["c-2"] and secret not in sent["w-1"]
 
 
@@ -213,7 +213,7 @@ def test_environment_keeps_the_inherited_url_on_its_nodes(tmp_path, monkeypatch)
     cluster = make_cluster({"c-1": {f"maintain.file.{former}": "0"}})
     run(CheckMaintenance(installer), cluster)
     sent = run(InstallMaintenance(installer, generate_ssh_key), cluster)[1]["c-1"]
-    [secret] = [step for step in sent if isinstance(step, Put) and step.path.startswith(steps.SECRETS)]
+    [secret] = [step for step in sent if isinstance(step, Put) and step.path.startswith(install_and_remove_steps.SECRETS)]
     assert json.loads(secret.content.reveal())["references"] == {'{"env": "TEST_NOTIFY_URL"}': f"value in {former}"}
 
 
@@ -240,7 +240,7 @@ def test_environment_gets_the_cloud_token_only_from_its_overlay(tmp_path, token)
     held = {f"maintain.file.{name}": "0" for name in install().read_secrets(Record(cluster="test"))}
     running = make_cluster(dict.fromkeys(("c-1", "c-2", "c-3"), held))
     sent = run(InstallMaintenance(install(), generate_ssh_key), running)[1]["c-1"]
-    assert not [step for step in sent if steps.SECRETS + "/" in (getattr(step, "path", "") or step.title)]
+    assert not [step for step in sent if install_and_remove_steps.SECRETS + "/" in (getattr(step, "path", "") or step.title)]
 
 
 def test_spec_from_the_state_gives_an_environment_no_cloud_token(tmp_path):
@@ -268,7 +268,11 @@ def test_environment_keeps_the_inherited_bucket_keys_on_its_nodes(tmp_path, monk
     sent = run(
         InstallMaintenance(NodeInstaller(load_environment(tmp_path, **fields), rehearses=False), generate_ssh_key), cluster
     )[1]
-    files = [json.loads(step.content.reveal()) for step in sent["c-1"] if isinstance(step, Put) and steps.SECRETS in step.path]
+    files = [
+        json.loads(step.content.reveal())
+        for step in sent["c-1"]
+        if isinstance(step, Put) and install_and_remove_steps.SECRETS in step.path
+    ]
     assert len(formers) == 2
     assert [value for file in files for value in file["references"].values()] == [f"value in {name}" for name in formers]
 
@@ -284,7 +288,9 @@ def test_key_is_remembered_until_a_silent_node_has_lost_it():
 def test_only_the_control_plane_reaches_sshd():
     cluster = make_cluster()
     [script] = [
-        step.content for step in steps.install_ssh_server_steps(cluster.nodes[0], cluster) if step.title.endswith("/serve")
+        step.content
+        for step in install_and_remove_steps.install_ssh_server_steps(cluster.nodes[0], cluster)
+        if step.title.endswith("/serve")
     ]
     script = script.partition("mkdir")[0] + "echo in"
     servers = [node.mesh_address for node in cluster.control_plane]
@@ -299,8 +305,10 @@ def test_turns_are_skipped_until_a_round_is_due(news, due, tmp_path, monkeypatch
     file, cluster = tmp_path / "round.json", make_cluster()
     file.write_bytes(MaintenanceState(**news).as_json())
     os.utime(file, (1010, 1010))  # the end of the round that began at 1000
-    monkeypatch.setattr(steps, "MAINTENANCE_STATE_FILE", str(file))
-    script = steps.install_service_steps(cluster.nodes[0], cluster, "release", 11)[1].content.replace("exec ", "echo ")
+    monkeypatch.setattr(install_and_remove_steps, "MAINTENANCE_STATE_FILE", str(file))
+    script = install_and_remove_steps.install_service_steps(cluster.nodes[0], cluster, "release", 11)[1].content.replace(
+        "exec ", "echo "
+    )
     for turn in (-100, *range(100, 800, 100)):
         started = subprocess.check_output(["/bin/sh", "-c", f"date() {{ echo {1000 + turn}; }}\n{script}"])
         assert bool(started) == (turn < 0 or turn >= due)
@@ -321,7 +329,7 @@ def test_node_works_from_its_copy_and_runs_no_command_of_the_spec(tmp_path):
         assert state_of(options, "shop").load().kubernetes_version == version
         assert loaded.spec.notify.url.value.reveal() == URL
     with pytest.raises(CredentialsError, match="only the operator's computer"):
-        secret_ref.resolve({"command": ["echo", "ran"]})
+        resolve_secret_references.resolve({"command": ["echo", "ran"]})
 
 
 def test_copy_of_a_drill_has_no_rounds(tmp_path):
@@ -350,10 +358,10 @@ def test_node_records_the_addresses_that_the_firewall_lacks(monkeypatch, address
             raise ConfigError("access/auto", "no service responded", hint="wait")
         return outside
 
-    monkeypatch.setattr(public_address, "ask", ask)
+    monkeypatch.setattr(detect_own_public_ip, "ask", ask)
     os.environ["SLOTH_NODE"] = "c-2"
     record, _, said = run(AllowOwnNode("hcloud"), with_machines(make_cluster(), address=address))
-    public_address.forget()
+    detect_own_public_ip.forget()
     assert (record.node("c-2").ssh_sources.get("hcloud", ""), len(said)) == (sources, outside == "")
 
 
@@ -384,7 +392,7 @@ def test_newer_sloth_stays_on_a_node(monkeypatch, own, kept):
 
 
 def test_rotation_replaces_the_rounds_key_on_own_hosts_for_good(monkeypatch):
-    monkeypatch.setattr("sloth.operations.certificates.phase_rotate.check_logins", lambda *_: ())
+    monkeypatch.setattr("sloth.operations.certificates.phase_rotate_tokens_mesh_ssh.check_logins", lambda *_: ())
     cluster = with_machines(make_cluster(), existing=True)
     old = replace(cluster.record, ssh_public_key="first", round_key=Secret("leaked"), round_public_key="leaked")
     record, sent, _ = run(RotateSshKey(generate_ssh_key, None), replace(cluster, record=old))
@@ -421,18 +429,20 @@ def test_rounds_without_a_window_keep_pins():
 
 def test_lasting_failure_to_start_is_told_once_and_so_is_its_end(tmp_path, monkeypatch):
     sent, loaded, secrets = [], load_recorded_spec(describe()), tmp_path / "secrets"
-    monkeypatch.setattr(failed_start, "send_message", lambda spec, text: sent.append((spec.notify.url.value.reveal(), text)))
+    monkeypatch.setattr(
+        notify_failed_start, "send_message", lambda spec, text: sent.append((spec.notify.url.value.reveal(), text))
+    )
     secrets.mkdir()
     for name, content in read_secrets().items():
         (secrets / name).write_text(json.dumps(content))
     del os.environ["NOTIFY_URL"]
-    failed_start.record_successful_start(tmp_path, loaded)
+    notify_failed_start.record_successful_start(tmp_path, loaded)
     for count in (0, 1):
         for _ in range(2):
-            failed_start.report_failed_start(tmp_path, secrets, StateError("state/newer", "too new", hint="sloth up"))
+            notify_failed_start.report_failed_start(tmp_path, secrets, StateError("state/newer", "too new", hint="sloth up"))
         assert len(sent) == count
         os.utime(tmp_path / "start-failed", (0, 0))
     for _ in range(2):
-        failed_start.record_successful_start(tmp_path, loaded)
+        notify_failed_start.record_successful_start(tmp_path, loaded)
     (url, failure), (_, end) = sent
     assert url == URL and "too new" in failure and "Well again" in end

@@ -12,11 +12,11 @@ import pytest
 from packaging.requirements import Requirement
 
 from sloth.artifacts.blob_store import Store
-from sloth.artifacts.wheels import Pin, WheelFinder, is_compatible_wheel, normalize_name, read_pip_settings
+from sloth.artifacts.find_python_wheels import Pin, WheelFinder, is_compatible_wheel, normalize_name, read_pip_settings
 from sloth.errors import ConfigError, MachinesError
-from sloth.runtime.maintenance import code_bundle
+from sloth.runtime.maintenance import pack_sloth_code
 
-COVERS = ("sloth/artifacts/wheels.py",)
+COVERS = ("sloth/artifacts/find_python_wheels.py",)
 
 DIGEST = hashlib.sha256(b"wheel").hexdigest()
 PIN = Pin("a-b", "1.0", (DIGEST,))
@@ -103,7 +103,7 @@ def test_pips_settings_are_used_or_refused(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("extras", [[], ["state"], ["hcloud"], ["aws", "gcp", "azure", "digitalocean", "linode", "openstack"]])
 def test_pins_have_all_that_their_libraries_need(extras):
-    names = {pin.name for pin in code_bundle.select_pins(extras)}
+    names = {pin.name for pin in pack_sloth_code.select_pins(extras)}
     needs = [Requirement(line) for name in names for line in requires(name) or ()]
     assert {normalize_name(each.name) for each in needs if not each.marker or each.marker.evaluate({"extra": ""})} <= names
     assert ("pulumi" in names, "obstore" in names) == (extras not in ([], ["state"]), extras == ["state"])
@@ -111,11 +111,11 @@ def test_pins_have_all_that_their_libraries_need(extras):
 
 def test_sdk_without_a_wheel_is_refused():
     with pytest.raises(ConfigError, match="vultr"):
-        code_bundle.select_pins(["vultr"])
+        pack_sloth_code.select_pins(["vultr"])
 
 
 def test_installed_package_is_the_same_release_as_its_checkout(tmp_path):
-    zipfile.ZipFile(io.BytesIO(code_bundle.pack_code())).extractall(tmp_path)
+    zipfile.ZipFile(io.BytesIO(pack_sloth_code.pack_code())).extractall(tmp_path)
     for name in ("commit.txt", "errors.md", "addons/.DS_Store"):
         (tmp_path / "sloth" / name).touch()
-    assert code_bundle.digest_code(tmp_path / "sloth") == code_bundle.digest_code()
+    assert pack_sloth_code.digest_code(tmp_path / "sloth") == pack_sloth_code.digest_code()

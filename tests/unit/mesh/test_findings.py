@@ -4,27 +4,27 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.health.links import check_links, list_links
+from sloth.health.cluster_link_checks import check_links, list_links
 from sloth.health.mesh import check_mesh
 from sloth.health.mesh_clients import check_clients, list_clients
-from sloth.mesh.clients import client_address
 from sloth.mesh.link_health import NO_COMMON_VERSION, NO_ROUTE, explain_missing_route
-from sloth.mesh.links import Link, transit_pair
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.mesh.linked_cluster_addressing import Link, transit_pair
+from sloth.mesh.wireguard_client_config import client_address
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.linked_cluster import LinkedNode
 from sloth.model.node import Machine, Node
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.plan import Plan
 from sloth.model.spec import ClientSpec, LinkSpec, MeshSpec
-from sloth.phases.health_probe import build_health_view
+from sloth.phases.collect_health_data import build_health_view
 from tests.lab.mesh_lab import Bare
 from tests.unit.mesh.test_links import EAST, LINK, export, key, record_of
 
 COVERS = (
-    "sloth/health/links.py",
+    "sloth/health/cluster_link_checks.py",
     "sloth/health/mesh_clients.py",
     "sloth/model/linked_cluster.py",
-    "sloth/phases/health_probe.py",
+    "sloth/phases/collect_health_data.py",
 )
 
 UP = f"mesh.public_key={key('k')}\nmesh.applied=ok\n"

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from sloth.mesh.layout import OWN
-from sloth.mesh.node_steps import (
+from sloth.mesh.interface_name_and_paths import OWN
+from sloth.mesh.wireguard_setup_steps import (
     MAX_SEPARATE_PEER_FILES,
     apply_peers,
     parse_peers,
@@ -17,9 +17,9 @@ from sloth.mesh.node_steps import (
     stop_mesh,
     update_peer_files,
 )
+from sloth.model.node_step_types import Put
 from sloth.model.secret import Secret
-from sloth.model.step import Put
-from sloth.testing.contract import check_steps
+from sloth.testing.plugin_contract_checks import check_steps
 
 
 def digest(text):

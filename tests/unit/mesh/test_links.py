@@ -9,21 +9,25 @@ import yaml
 
 from sloth.config.load import load
 from sloth.errors import ConfigError, StateError
-from sloth.health.links import compare_records
+from sloth.health.cluster_link_checks import compare_records
+from sloth.mesh.export_cluster_for_linking import build_export, external_endpoint, parse_export
 from sloth.mesh.link_dns import DNS_OBJECTS, render_server_blocks
-from sloth.mesh.links import Link, check_links
-from sloth.mesh.links_export import build_export, external_endpoint, parse_export
-from sloth.model.cluster import Cluster
+from sloth.mesh.linked_cluster_addressing import Link, check_links
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Machine
-from sloth.model.phase import Say
+from sloth.model.phase_and_request_types import Say
 from sloth.model.plan import Plan
-from sloth.model.record import NodeRecord, Record
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.spec import ClientSpec, ClusterSpec, LinkSpec, MeshSpec, NetworkSpec
 from sloth.phases.cluster_links import ReadLinks, write_coredns_blocks
 from sloth.state import record_json
 from sloth.testing.kube import FakeKube
 
-COVERS = ("sloth/health/links.py", "sloth/phases/cluster_links.py", "sloth/config/rules/links_and_clients.py")
+COVERS = (
+    "sloth/health/cluster_link_checks.py",
+    "sloth/phases/cluster_links.py",
+    "sloth/config/rules/mesh_link_and_client_checks.py",
+)
 
 EAST = ClusterSpec(name="east", mesh=MeshSpec(links=(LinkSpec(cluster="west"),)))
 WEST = ClusterSpec(name="west", network=NetworkSpec(pods="10.142.0.0/16", services="10.143.0.0/16", dns_domain="west.test"))

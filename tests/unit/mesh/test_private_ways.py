@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.mesh.private_routes import leave_private_routes
+from sloth.mesh.render_wireguard_config import peer_files
 from sloth.mesh.routes import list_direct_endpoints
-from sloth.mesh.wireguard import peer_files
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from sloth.phases.mesh.configure import list_setup_steps
 from tests.unit.mesh.test_wireguard import view
 from tests.unit.phases.driving import node

@@ -8,22 +8,22 @@ import yaml
 from sloth.config.load import load
 from sloth.errors import ConfigError
 from sloth.health.mesh import check_mesh, iter_pair_rows
-from sloth.mesh.trusted_networks import SETTINGS
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Untouched
+from sloth.mesh.trusted_network_tunnel_bypass import SETTINGS
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Machine, Node
+from sloth.model.node_inspection_facts import Untouched
 from sloth.model.plan import Plan
-from sloth.operations.mesh.table import format_status
+from sloth.operations.mesh.format_command_output import format_status
 from sloth.phases.mesh.configure import build_mesh_view
 from sloth.phases.mesh.trusted import find_trusted_changes, update_trusted_neighbours
 from tests.unit.mesh.test_findings import look
 from tests.unit.mesh.test_links import EAST, record_of
 
 COVERS = (
-    "sloth/model/trusted_networks.py",
+    "sloth/model/find_trusted_address.py",
     "sloth/config/rules/trusted_networks.py",
-    "sloth/health/trusted_network.py",
-    "sloth/operations/mesh/table.py",
+    "sloth/health/direct_pod_route_checks.py",
+    "sloth/operations/mesh/format_command_output.py",
     "sloth/phases/mesh/trusted.py",
 )
 

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from sloth.mesh.render_wireguard_config import peer_files
 from sloth.mesh.routes import choose_relays, explain_no_direct_route, list_direct_endpoints, relay_ports
-from sloth.mesh.wireguard import peer_files
-from sloth.model.facts import Facts
-from sloth.model.record import Record
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.saved_cluster_state import Record
 from sloth.state.record_json import dump_record, parse_record
 from tests.unit.mesh.test_wireguard import view
 from tests.unit.phases.driving import node

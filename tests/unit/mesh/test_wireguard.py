@@ -7,8 +7,16 @@ from hypothesis import given
 from hypothesis import settings as deadlines
 from hypothesis import strategies as st
 
+from sloth.mesh.render_wireguard_config import (
+    MeshView,
+    PeerBundle,
+    choose_mtu,
+    files_digest,
+    peer_files,
+    preshared_key,
+    render_node_settings,
+)
 from sloth.mesh.routes import find_peer_address
-from sloth.mesh.wireguard import MeshView, PeerBundle, choose_mtu, files_digest, peer_files, preshared_key, render_node_settings
 from sloth.model.secret import Secret, known_values
 from tests.unit.phases.driving import node
 

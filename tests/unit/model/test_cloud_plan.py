@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.model.cloud import CloudPlan, ServerPlan
+from sloth.model.cloud_plugin_types import CloudPlan, ServerPlan
 
-COVERS = ("sloth/model/cloud.py",)
+COVERS = ("sloth/model/cloud_plugin_types.py",)
 
 
 def plan(*places, options=(), **more):

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from sloth.model.artifact import Artifact, Delivery
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/model/cluster.py",)
+COVERS = ("sloth/model/cluster_run_snapshot.py",)
 
 NEW = Delivery(artifacts=(Artifact(name="kubelet", version="v1.37.0", kind="binary", sha256="a", size=1, file="f"),))
 

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.dns_records import NamePlan
+from sloth.model.api_dns_record_types import NamePlan
 
-COVERS = ("sloth/model/dns_records.py",)
+COVERS = ("sloth/model/api_dns_record_types.py",)
 
 PLAN = NamePlan(cluster="shop", host="api.example.com", zone="example.com", targets=("203.0.113.5", "2001:db8::5", "203.0.113.6"))
 

@@ -7,7 +7,7 @@ from importlib.resources import files
 import pytest
 
 from sloth.cli.kube.durations import parse_seconds
-from sloth.micro import routes
+from sloth.micro import route_types_and_checks
 from sloth.model.durations import parse_duration
 
 COVERS = ("sloth/model/durations.py", "sloth/cli/kube/durations.py")
@@ -21,7 +21,7 @@ VALID = {"0s": 0, "30s": 30, "1.5s": 1.5, "250ms": 0.25, "2m5s": 125, "1h30m": 5
 @pytest.mark.parametrize(("text", "expected"), VALID.items())
 def test_duration_is_accepted_everywhere(text, expected):
     assert parse_duration(text) == parse_seconds(text) == expected
-    assert not expected or routes.parse_duration(text, days=2) == expected
+    assert not expected or route_types_and_checks.parse_duration(text, days=2) == expected
     assert PATTERNS and all(re.search(pattern, text) for pattern in PATTERNS)
 
 
@@ -34,9 +34,9 @@ def test_invalid_duration_is_refused(text):
     with pytest.raises(ValueError, match="invalid duration"):
         parse_duration(text)
     with pytest.raises(ValueError, match="not a duration"):
-        routes.parse_duration(text)
+        route_types_and_checks.parse_duration(text)
     assert not any(re.search(pattern, text) for pattern in PATTERNS)
 
 
 def test_services_still_take_min():
-    assert (routes.parse_duration("5min"), routes.parse_rate("10/2min")) == (300, (10, 120))
+    assert (route_types_and_checks.parse_duration("5min"), route_types_and_checks.parse_rate("10/2min")) == (300, (10, 120))

@@ -3,7 +3,8 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.model.encryption import (
+from sloth.model.secret import Secret
+from sloth.model.secrets_at_rest_key_rotation import (
     IDENTITY,
     Encryption,
     advance_rotation,
@@ -13,9 +14,8 @@ from sloth.model.encryption import (
     start_key_rotation,
     start_rotation_to_plaintext,
 )
-from sloth.model.secret import Secret
 
-COVERS = ("sloth/model/encryption.py",)
+COVERS = ("sloth/model/secrets_at_rest_key_rotation.py",)
 
 SEEDS = [Secret(f"{number:064x}", known=False) for number in range(1, 9)]
 

@@ -14,35 +14,41 @@ from unittest.mock import MagicMock, patch
 
 import pytest
 
-from sloth.addon_manager.api_rejections import reword_api_rejection
-from sloth.addon_manager.comparison import _redact_field_change
-from sloth.addon_manager.hooks import _report_hook_problem
-from sloth.addon_manager.readiness import await_objects_ready
-from sloth.contracts.secret_ref import resolve
-from sloth.dns.zone import OctoDns
+from sloth.addon_manager.describe_addon_changes import _redact_field_change
+from sloth.addon_manager.explain_rejected_objects import reword_api_rejection
+from sloth.addon_manager.run_helm_hooks import _report_hook_problem
+from sloth.addon_manager.wait_until_ready import await_objects_ready
+from sloth.contracts.resolve_secret_references import resolve
+from sloth.dns.publish_api_records import OctoDns
 from sloth.engine.script_runner import run_script
 from sloth.errors import KubernetesError, SlothError
 from sloth.fleet.plans.propose import _may_hold_secret
-from sloth.fleet.threads import run_in_daemon_thread
+from sloth.fleet.run_in_daemon_thread import run_in_daemon_thread
 from sloth.k3s_family import create_or_join
 from sloth.kube.faults import build_error_from_status
 from sloth.kube.wire import loads
 from sloth.manifests.git_repository import _run_git
-from sloth.manifests.programs import run_program
-from sloth.manifests.renderers import render_kustomization
-from sloth.model.event import Event
-from sloth.model.guessable_secrets import MEMBER_WORDS, has_guessable_secret, is_guessable, note_member_words, work_for_member
-from sloth.model.program_output import WITHHELD_OUTPUT
+from sloth.manifests.render_kustomize_and_helm import render_kustomization
+from sloth.manifests.run_render_program import run_program
+from sloth.model.mask_guessable_secrets import (
+    MEMBER_WORDS,
+    has_guessable_secret,
+    is_guessable,
+    note_member_words,
+    work_for_member,
+)
+from sloth.model.node_step_types import Do, Result
+from sloth.model.progress_event_types import Event
 from sloth.model.secret import MASK, Secret, mask
-from sloth.model.step import Do, Result
+from sloth.model.withhold_program_output import WITHHELD_OUTPUT
 from sloth.node_setup.custom.setup_entries import _describe_command
-from sloth.phases.nodes.rolling.overview import split_sections
+from sloth.phases.nodes.rolling.read_cluster_status import split_sections
 from sloth.state.passphrase import passphrase
 from sloth.terminal.json_view import format_json_envelope
-from sloth.terminal.line_views import JsonLines
+from sloth.terminal.plain_json_and_log_output import JsonLines
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 
-COVERS = ("sloth/model/program_output.py",)
+COVERS = ("sloth/model/withhold_program_output.py",)
 
 GUESS = "autumn-2031"
 OTHER = "spring-2032"
@@ -127,7 +133,7 @@ def test_name_of_a_pod_confirms_no_guess_in_a_check_of_nodes():
 def test_command_keeps_names_that_it_read_before_the_secret_and_prints_no_output():
     program = f"""
 from sloth.kube.wire import loads
-from sloth.model.program_output import quote_output
+from sloth.model.withhold_program_output import quote_output
 from sloth.model.secret import Secret, mask
 loads(b'{{"claimName":"{GUESS}"}}')
 Secret("{GUESS}"), Secret("{OTHER}")
@@ -214,7 +220,7 @@ def test_kustomize_gets_helm_though_its_output_is_withheld(monkeypatch, tmp_path
     program.write_text('#!/bin/sh\n[ "$3" = --enable-helm ] || { echo must specify --enable-helm >&2; exit 1; }\necho built\n')
     program.chmod(0o700)
     monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr("sloth.manifests.helm.find_helm", lambda _: "helm")
+    monkeypatch.setattr("sloth.manifests.run_helm.find_helm", lambda _: "helm")
     with work_for_member():
         Secret(GUESS)
         assert render_kustomization("db")[1] == b"built\n"

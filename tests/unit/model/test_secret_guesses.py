@@ -10,24 +10,24 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from sloth.engine.plan_data import serialize_plan
+from sloth.engine.build_and_serialize_plan import serialize_plan
 from sloth.errors import UsageError
-from sloth.fleet.actor import Actor
+from sloth.fleet.acting_user import Actor
 from sloth.fleet.client_cache import ClientCache
 from sloth.fleet.helm import run_as_user
-from sloth.fleet.plans.commands import build_environment
 from sloth.fleet.plans.dry_runs import dry_run_reconcile
+from sloth.fleet.plans.run_sloth_subprocess import build_environment
 from sloth.fleet.plans.spec_permissions import register_member_fields
 from sloth.kube import Connection
-from sloth.model.guessable_secrets import list_member_words, note_member_words, work_for_member
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
+from sloth.model.mask_guessable_secrets import list_member_words, note_member_words, work_for_member
 from sloth.model.redaction import SecretValues, redact, redact_document
 from sloth.model.secret import MASK, Secret, list_forms, mask
 from sloth.model.up_plan import PlannedStep, UpPlan
 from sloth.operations.reconcile import preview
-from sloth.terminal.line_views import LogFile
+from sloth.terminal.plain_json_and_log_output import LogFile
 
-COVERS = ("sloth/model/guessable_secrets.py",)
+COVERS = ("sloth/model/mask_guessable_secrets.py",)
 
 SHORT = "summer-2026"
 

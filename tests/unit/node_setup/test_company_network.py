@@ -12,27 +12,27 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.cluster.command_requirements import UP
-from sloth.cluster.down_action import DOWN
+from sloth.cluster.delete_cluster import DOWN
+from sloth.cluster.up_and_plan_requirements import UP
 from sloth.config.load import load
-from sloth.config.show import render_effective_spec
+from sloth.config.render_effective_spec import render_effective_spec
 from sloth.errors import ConfigError, CredentialsError
-from sloth.model.facts import Facts
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do, Put
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret, mask
-from sloth.model.step import Do, Put
 from sloth.node_setup.proxy_and_certificates import apt_proxy_and_ca_steps
 from sloth.phases.completion_marker import digest_steps
 from sloth.phases.hosts.proxy_and_cas import update_proxy_and_cas
 from sloth.phases.mesh.configure import Mesh
-from sloth.runtime.context import run_context
 from sloth.runtime.pulumi import _build_user_data
-from sloth.testing.contract import check_steps, sample_cluster
-from sloth.testing.script import rehearse
+from sloth.runtime.run_context import run_context
+from sloth.testing.dry_run_script_steps import rehearse
+from sloth.testing.plugin_contract_checks import check_steps, sample_cluster
 from tests.kube.trust.loopback import authority
 
-COVERS = ("sloth/config/urls_and_certificates.py", "sloth/runtime/pulumi.py", "sloth/phases/hosts/proxy_and_cas.py")
+COVERS = ("sloth/config/read_urls_and_ca_certificates.py", "sloth/runtime/pulumi.py", "sloth/phases/hosts/proxy_and_cas.py")
 
 DISTRIBUTIONS = ("kubeadm", "k3s", "rke2")
 PASSWORD = 'p\'w "$(reboot)" \\ é🦥\x7f\n0123'
@@ -127,7 +127,7 @@ def test_references_are_read_once_and_late(tmp_path):
 
 def test_missing_password_ends_up_before_any_phase(tmp_path, monkeypatch):
     monkeypatch.delenv("TEST_PASSWORD")
-    monkeypatch.setattr("sloth.runtime.context.prepare_deliveries", lambda *_: {})
+    monkeypatch.setattr("sloth.runtime.run_context.prepare_deliveries", lambda *_: {})
     options, spec = Options(state_dir=tmp_path), loaded(kubernetes=LOGINS)
     with run_context(options, spec, DOWN) as context:
         context.cluster()

@@ -7,16 +7,16 @@ import yaml
 
 from sloth import registry
 from sloth.artifacts.mirror_layout import Variant
-from sloth.clouds.node_roles import roles_by_pool
-from sloth.model.step import Put
-from sloth.node_setup.credential_provider import credential_provider_needs
-from sloth.runtime.artifacts import _list_version_needs
+from sloth.clouds.track_node_cloud_permissions import roles_by_pool
+from sloth.model.node_step_types import Put
+from sloth.node_setup.kubelet_credential_provider import credential_provider_needs
+from sloth.runtime.fetch_node_artifacts import _list_version_needs
 from tests.unit.autoscaler.test_spec import problems, spec_of
 from tests.unit.clouds.test_company_account import POLICY, eks, keyless, nodes
 from tests.unit.distributions.kubeadm.clusters import cluster as kubeadm_cluster
 from tests.unit.k3s_family.clusters import cluster as supervised_cluster
 
-COVERS = ("sloth/model/credential_provider.py",)
+COVERS = ("sloth/model/kubelet_credential_provider.py",)
 
 DISTRIBUTIONS = ["kubeadm", "k3s", "rke2"]
 FLAGS = ("image-credential-provider-bin-dir", "image-credential-provider-config")

@@ -10,15 +10,15 @@ from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from sloth import registry
+from sloth.model.node_step_types import Put
 from sloth.model.spec import KubernetesSpec
-from sloth.model.step import Put
 from sloth.node_setup.audit_log import AUDIT_FOLDER, AUDIT_LOG, AUDIT_POLICY
 from sloth.node_setup.hardening import ADMISSION
 from sloth.operations.certificates.generate_keys import create_ca
-from sloth.testing.contract import check_steps, sample_cluster
-from sloth.testing.script import rehearse
+from sloth.testing.dry_run_script_steps import rehearse
+from sloth.testing.plugin_contract_checks import check_steps, sample_cluster
 
-COVERS = ("sloth/model/hardening.py", "sloth/operations/certificates/generate_keys.py")
+COVERS = ("sloth/model/hardening_levels.py", "sloth/operations/certificates/generate_keys.py")
 
 ALL = pytest.mark.parametrize("plugin", [*map(registry.distribution, ("kubeadm", "k3s", "rke2"))], ids=lambda each: each.name)
 KUBEADM = registry.distribution("kubeadm")

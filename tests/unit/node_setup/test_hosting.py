@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.model.node_step_types import Do, Put
 from sloth.model.spec import ClusterSpec, KubernetesSpec
-from sloth.model.step import Do, Put
-from sloth.node_setup.admin_access import Admin
-from sloth.node_setup.api_balancer import Front, render_balancer_config
+from sloth.node_setup.admin_kubectl_commands import Admin
 from sloth.node_setup.file_templates import HOSTING, merged
-from sloth.node_setup.registries import registries_steps, render_registries_yaml
+from sloth.node_setup.local_api_load_balancer import Front, render_balancer_config
+from sloth.node_setup.registry_mirrors_and_logins import registries_steps, render_registries_yaml
 from sloth.node_setup.systemd_unit import Unit
 from tests.unit.distributions.kubeadm.clusters import cluster
 from tests.unit.node_setup.chains import forget_rules

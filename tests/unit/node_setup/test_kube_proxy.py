@@ -8,29 +8,29 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ConfigError, StepError
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.facts import Facts
 from sloth.model.node import Profile
-from sloth.model.record import NodeRecord, Record
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.secret import Secret
-from sloth.model.step import Ask
 from sloth.node_setup.kube_proxy import kube_proxy_settings
-from sloth.node_setup.node_settings import taints
+from sloth.node_setup.labels_taints_kubelet_config import taints
 from sloth.operations.health.phase_drift import KubernetesDrift
+from sloth.phases.assign_node_names_and_addresses import Leases
 from sloth.phases.kubernetes.await_ready import build_fingerprint_step
-from sloth.phases.kubernetes.node_services import KubeProxy
-from sloth.phases.leases import Leases
+from sloth.phases.kubernetes.update_kube_proxy_and_workers import KubeProxy
 from sloth.testing import rehearse
 from tests.unit.k3s_family.clusters import BOTH, K3S, NAMES, cluster, files
 
 COVERS = (
     "distributions/kubeadm/kube_proxy.py",
     "sloth/operations/health/phase_drift.py",
-    "sloth/phases/kubernetes/node_services.py",
+    "sloth/phases/kubernetes/update_kube_proxy_and_workers.py",
     "sloth/phases/kubernetes/await_ready.py",
 )
 

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from sloth.node_setup.host import host_packages
+from sloth.node_setup.prepare_operating_system import host_packages
 from tests.unit.phases.driving import node
 
 

@@ -6,11 +6,11 @@ from itertools import permutations
 
 import pytest
 
-from sloth.mesh import guests
+from sloth.mesh import client_and_link_setup_steps
 from sloth.node_setup.pod_network import WAKE_KUBE_PROXY
 from tests.unit.k3s_family.clusters import K3S, cluster, files
 
-COVERS = ("sloth/mesh/guests.py",)
+COVERS = ("sloth/mesh/client_and_link_setup_steps.py",)
 
 ACCEPTS = ["-s 10.42.0.0/16 -j ACCEPT", "-d 10.42.0.0/16 -j ACCEPT"]
 TOOLS = """
@@ -81,7 +81,9 @@ def test_kube_proxy_loses_its_canary_only_with_its_rules(tmp_path, rules, is_wok
 @pytest.mark.parametrize("chain", ["KUBE-ROUTER-FORWARD", "cali-FORWARD"])
 @pytest.mark.parametrize("early", [[], ["-s 10.91.0.0/24 -j ACCEPT", "-d 10.91.0.0/24 -j ACCEPT"]])
 def test_clients_of_the_mesh_never_pass_a_network_policy_either(tmp_path, chain, early):
-    [functions] = re.findall(r"(?ms)^plan_forwarding\(\).*^forward_clients\(\) \{.*?^\}", guests.install_steps({})[0].content)
+    [functions] = re.findall(
+        r"(?ms)^plan_forwarding\(\).*^forward_clients\(\) \{.*?^\}", client_and_link_setup_steps.install_steps({})[0].content
+    )
     script = f"{TOOLS}lines() {{ echo 10.91.0.0/24; }}\n{functions}\nforward_clients"
     rules = ["-j DOCKER-USER", *early, f"-j {chain}", "-j REJECT"]
     listing = "\n".join(["-P FORWARD DROP", *(f"-A FORWARD {rule}" for rule in rules)])

@@ -9,19 +9,19 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import StepError
-from sloth.health.cluster_view import View
 from sloth.health.mesh import check_mesh
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, Say
-from sloth.model.step import Put, Result
+from sloth.health.rule_input_types import View
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put, Result
+from sloth.model.phase_and_request_types import Each, Say
 from sloth.node_setup.private_address import SCRIPT, ensure_private_address
-from sloth.phases.connect import _generate_host_keys
-from sloth.phases.hosts.private_address import repair_private_addresses
+from sloth.phases.hosts.repair_private_interfaces import repair_private_addresses
+from sloth.phases.log_in_and_rotate_host_keys import _generate_host_keys
 from sloth.phases.mesh.configure import Mesh
-from sloth.testing.script import rehearse
+from sloth.testing.dry_run_script_steps import rehearse
 from tests.kube.addons.test_clouds import cluster_of, text
 
-COVERS = ("sloth/phases/hosts/private_address.py",)
+COVERS = ("sloth/phases/hosts/repair_private_interfaces.py",)
 
 ADDRESS, PEER, ROUTER = "10.110.0.2", "10.110.0.3", "10.110.0.1"
 QUESTION = "find the private address"

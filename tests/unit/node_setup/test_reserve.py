@@ -7,29 +7,29 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.health import hosts
-from sloth.health.risks import SHUTDOWN_PROBE, check_graceful_shutdown
+from sloth.health import disk_clock_kernel_checks
+from sloth.health.latent_risk_checks import SHUTDOWN_PROBE, check_graceful_shutdown
 from sloth.kube.workloads.object_health import read_state
-from sloth.model.cloud import Catalogue, Size
-from sloth.model.facts import Facts
+from sloth.model.cloud_plugin_types import Catalogue, Size
 from sloth.model.node import Profile
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put
 from sloth.model.secret import Secret
-from sloth.model.step import Put
 from sloth.node_setup.kubelet_defaults import LOGIND_FILE, SHUTDOWN, advise_memory_reserve
-from sloth.node_setup.node_settings import kubelet_file, kubelet_settings
+from sloth.node_setup.labels_taints_kubelet_config import kubelet_file, kubelet_settings
 from sloth.operations.autoscaler.node_template import build_node_template
-from sloth.phases.health_probe import build_health_view
+from sloth.phases.assign_node_names_and_addresses import Leases
+from sloth.phases.collect_health_data import build_health_view
 from sloth.phases.hosts.disk_space import build_disk_space_query
-from sloth.phases.hosts.inventory import build_prepare_inventory_steps
-from sloth.phases.leases import Leases
+from sloth.phases.hosts.record_changes_for_undo import build_prepare_inventory_steps
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, kubernetes
 from tests.unit.phases.driving import Driver
 
 COVERS = (
     "sloth/operations/autoscaler/node_template.py",
-    "sloth/phases/hosts/inventory.py",
-    "sloth/phases/health_probe.py",
-    "sloth/health/risks.py",
+    "sloth/phases/hosts/record_changes_for_undo.py",
+    "sloth/phases/collect_health_data.py",
+    "sloth/health/latent_risk_checks.py",
 )
 
 DISKS = {"nodefs.available": "5%", "imagefs.available": "5%"}
@@ -137,7 +137,7 @@ def test_containers_get_no_disk_limits():
 def test_node_reports_its_disks_and_the_thresholds_in_its_kubelets_file(tmp_path):
     made = make(kubelet={"evictionSoft": {"nodefs.available": "2000000"}, "evictionSoftGracePeriod": {"nodefs.available": "1m"}})
     (tmp_path / "10-sloth.conf").write_text(kubelet_file(kubelet_settings(made.node("work-1"), made, {})))
-    script = build_disk_space_query(made) + hosts.PROBE.replace("/etc/sloth/kubelet.d", str(tmp_path))
+    script = build_disk_space_query(made) + disk_clock_kernel_checks.PROBE.replace("/etc/sloth/kubelet.d", str(tmp_path))
     facts = Facts.parse(subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout)
     assert (facts.below("evictionHard."), facts.below("evictionSoft.")) == (DISKS, {"nodefs.available": "2000000"})
     for role in ("nodefs", "imagefs"):

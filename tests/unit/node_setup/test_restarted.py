@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.distributions.kubeadm.run import run
 

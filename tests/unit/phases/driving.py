@@ -6,15 +6,15 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Machine, Node
-from sloth.model.phase import Each, Say, UpdateRecord, UseLogins
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Result, Step
+from sloth.model.phase_and_request_types import Each, Say, UpdateRecord, UseLogins
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, MeshSpec, PoolSpec
-from sloth.model.step import Result, Step
 
 Answer = Callable[[str, Step], Result | str | Exception]
 

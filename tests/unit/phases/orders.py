@@ -5,12 +5,21 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Api, DeleteMachines, Each, ListCreatedResources, Say, Together, UpdateRecord, UseLogins
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import (
+    Api,
+    DeleteMachines,
+    Each,
+    ListCreatedResources,
+    Say,
+    Together,
+    UpdateRecord,
+    UseLogins,
+)
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
 

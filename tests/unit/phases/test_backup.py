@@ -16,19 +16,19 @@ from sloth.backup.state_entries import (
     with_keys,
     with_unfinished_restore,
 )
-from sloth.contracts.backup_capabilities import require_backups
+from sloth.contracts.distribution_backup_protocol import require_backups
 from sloth.errors import KubernetesError, StepError, UsageError
-from sloth.etcd.access import EtcdAccess
-from sloth.model.encryption import create_initial_encryption, parse
-from sloth.model.phase import Each, UpdateRecord
-from sloth.model.record import Record
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.model.node_step_types import Ask, Do, Put, Result, Upload
+from sloth.model.phase_and_request_types import Each, UpdateRecord
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
+from sloth.model.secrets_at_rest_key_rotation import create_initial_encryption, parse
 from sloth.model.spec import BackupSpec, BackupVolumesSpec
-from sloth.model.step import Ask, Do, Put, Result, Upload
 from sloth.operations.autoscaler.flow import grow_phases
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
+from sloth.operations.backup.phase_read_timer_status import ReadTimers, parse_timer_state
 from sloth.operations.backup.phase_restore import RESTORED_MARKER, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
-from sloth.operations.backup.phase_schedule import ReadTimers, parse_timer_state
 from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
 from sloth.phases.backup.schedule import BackupKeys, BackupSchedule
 from tests.unit.phases.driving import Driver, cluster, node
@@ -36,9 +36,9 @@ from tests.unit.phases.driving import Driver, cluster, node
 COVERS = (
     "sloth/operations/backup/phase_restore.py",
     "sloth/operations/backup/phase_create.py",
-    "sloth/contracts/backup_capabilities.py",
+    "sloth/contracts/distribution_backup_protocol.py",
     "sloth/operations/backup/phase_verify.py",
-    "sloth/operations/backup/phase_schedule.py",
+    "sloth/operations/backup/phase_read_timer_status.py",
     "sloth/operations/autoscaler/flow.py",
     "sloth/phases/backup/schedule.py",
 )

@@ -2,15 +2,15 @@
 
 from dataclasses import replace
 
-from sloth.cluster.down_action import _describe_volumes
-from sloth.cluster.volume_loss import Loss
-from sloth.model.volume import Volume, create_stray_volume
-from sloth.node_setup.host_inventory import SCRIPT, format_owner_line
+from sloth.cluster.delete_cluster import _describe_volumes
+from sloth.cluster.predict_volume_loss import Loss
+from sloth.model.local_volume_types import Volume, create_stray_volume
+from sloth.node_setup.track_and_undo_host_changes import SCRIPT, format_owner_line
 from sloth.phases.hosts.uninstall import CleanHosts
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.phases.driving import Driver
 
-COVERS = ("sloth/cluster/down_action.py", "sloth/phases/hosts/uninstall.py", "sloth/cluster/volume_loss.py")
+COVERS = ("sloth/cluster/delete_cluster.py", "sloth/phases/hosts/uninstall.py", "sloth/cluster/predict_volume_loss.py")
 
 
 def test_only_announced_folders_that_the_cluster_made_on_that_host_go():

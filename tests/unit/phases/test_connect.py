@@ -4,16 +4,16 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.model.node import Login
-from sloth.model.phase import UpdateRecord
-from sloth.model.phase import UseLogins as Use
-from sloth.model.record import Record
+from sloth.model.node_step_types import Ask, Result
+from sloth.model.phase_and_request_types import UpdateRecord
+from sloth.model.phase_and_request_types import UseLogins as Use
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Result
-from sloth.phases.connect import _ACTIVE, Connect
-from sloth.testing.contract import check_steps
+from sloth.phases.log_in_and_rotate_host_keys import _ACTIVE, Connect
+from sloth.testing.plugin_contract_checks import check_steps
 from tests.unit.phases.driving import Driver, cluster, node
 
-COVERS = ("sloth/phases/connect.py",)
+COVERS = ("sloth/phases/log_in_and_rotate_host_keys.py",)
 
 NEW = ("ssh-ed25519 NEW", "ecdsa-sha2-nistp256 NEW")
 

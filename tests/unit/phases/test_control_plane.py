@@ -3,13 +3,13 @@
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.model.phase import Each, UpdateRecord
-from sloth.model.step import Do
-from sloth.phases.kubernetes.control_plane import ControlPlane
-from sloth.phases.prepare import Prepare
+from sloth.model.node_step_types import Do
+from sloth.model.phase_and_request_types import Each, UpdateRecord
+from sloth.phases.kubernetes.create_or_join_control_plane import ControlPlane
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 from tests.unit.phases.orders import Named, Player, cluster
 
-COVERS = ("sloth/phases/kubernetes/control_plane.py",)
+COVERS = ("sloth/phases/kubernetes/create_or_join_control_plane.py",)
 
 PHASE = ControlPlane(Named())
 INFO = {"join_info": "info"}

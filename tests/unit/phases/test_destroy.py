@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.phase import DestroyMachines, UpdateRecord
+from sloth.model.phase_and_request_types import DestroyMachines, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.destroy import Destroy
 from sloth.phases.hosts.uninstall import CleanHosts

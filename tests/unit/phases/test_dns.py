@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import CredentialsError, Interrupted, MachinesError, StateError
-from sloth.model.dns_records import NamePlan
-from sloth.model.phase import BalanceApi, PublishDns, Say, UpdateRecord
+from sloth.model.api_dns_record_types import NamePlan
+from sloth.model.phase_and_request_types import BalanceApi, PublishDns, Say, UpdateRecord
 from sloth.model.spec import DnsSpec, KubernetesSpec, NetworkSpec
-from sloth.phases.machines.dns import DeleteDns, Dns, published_names
+from sloth.phases.machines.publish_api_dns_name import DeleteDns, Dns, published_names
 from tests.unit.phases.orders import Player, cluster
 
-COVERS = ("sloth/phases/machines/dns.py",)
+COVERS = ("sloth/phases/machines/publish_api_dns_name.py",)
 
 NAME = NamePlan(cluster="demo", host="api.example.com", zone="example.com", ttl=300, targets=("192.0.2.1", "192.0.2.2"))
 

@@ -9,9 +9,9 @@ from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.workloads.drain_rules import Rules
 from sloth.model.node import CORDONED_ANNOTATION
-from sloth.model.phase import Api, Each
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Api, Each
 from sloth.model.secret import Secret
-from sloth.model.step import Result
 from sloth.phases.drain import build_drain_request, build_drain_rules, drain_if_alive, drain_nodes, get_drain_timeout
 from sloth.testing.kube import FakeKube
 from tests.kube.workloads.things import budget, deployment, owned_by, pod

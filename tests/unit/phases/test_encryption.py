@@ -4,9 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.target_filter import limit_phases_to_targets
+from sloth.cluster.limit_up_to_target_nodes import limit_phases_to_targets
 from sloth.errors import ConfigError, KubernetesError, StateError
-from sloth.model.encryption import (
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import UpdateRecord
+from sloth.model.secret import Secret
+from sloth.model.secrets_at_rest_key_rotation import (
     IDENTITY,
     Encryption,
     advance_rotation,
@@ -15,21 +18,18 @@ from sloth.model.encryption import (
     start_key_rotation,
     start_rotation_to_plaintext,
 )
-from sloth.model.facts import Facts
-from sloth.model.phase import UpdateRecord
-from sloth.model.secret import Secret
 from sloth.model.spec import KubernetesSpec
-from sloth.operations.recover.phase import RemoveDamagedMembers
-from sloth.operations.upgrade.phase_begin import BeginUpgrade
-from sloth.phases.kubernetes.encryption import EncryptionKey, EncryptSecrets
+from sloth.operations.recover.diagnose_and_repair_phases import RemoveDamagedMembers
+from sloth.operations.upgrade.phase_check_snapshot_and_begin import BeginUpgrade
+from sloth.phases.kubernetes.encrypt_secrets_at_rest import EncryptionKey, EncryptSecrets
 from tests.unit.phases.orders import Named, Player, cluster
 
 COVERS = (
-    "sloth/phases/kubernetes/encryption.py",
-    "sloth/model/encryption.py",
-    "sloth/cluster/target_filter.py",
-    "sloth/operations/recover/phase.py",
-    "sloth/operations/upgrade/phase_begin.py",
+    "sloth/phases/kubernetes/encrypt_secrets_at_rest.py",
+    "sloth/model/secrets_at_rest_key_rotation.py",
+    "sloth/cluster/limit_up_to_target_nodes.py",
+    "sloth/operations/recover/diagnose_and_repair_phases.py",
+    "sloth/operations/upgrade/phase_check_snapshot_and_begin.py",
 )
 
 SEED = Secret("ab" * 32, known=False)

@@ -6,21 +6,25 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.certificates.renew import RenewCertificates
+from sloth.certificates.renew_control_plane_phase import RenewCertificates
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.run_batches import list_phases
 from sloth.errors import ConfigError, ManyErrors, StepError
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, Say, UpdateRecord
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Each, Say, UpdateRecord
 from sloth.phases.kubernetes.harden import Harden
-from sloth.phases.kubernetes.workers import Workers
-from sloth.phases.prepare import build_prepare_scripts
+from sloth.phases.kubernetes.join_workers import Workers
+from sloth.phases.prepare_hosts_for_kubernetes import build_prepare_scripts
 from sloth.state import record_json
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, facts, kubernetes
 from tests.unit.phases.driving import Driver
 from tests.unit.phases.orders import Named
 
-COVERS = ("sloth/certificates/kubelets.py", "sloth/phases/kubernetes/harden.py", "sloth/phases/kubernetes/workers.py")
+COVERS = (
+    "sloth/certificates/sign_kubelet_certificates.py",
+    "sloth/phases/kubernetes/harden.py",
+    "sloth/phases/kubernetes/join_workers.py",
+)
 
 NODES = ("control-1", "work-1", "work-2")
 JOIN = "kubeadm join --token a.b --discovery-token-ca-cert-hash sha256:c"

@@ -2,18 +2,18 @@
 
 from dataclasses import replace
 
-from sloth.certificates.certificate_file import CertificateFile
+from sloth.certificates.node_certificate_file_type import CertificateFile
 from sloth.errors import ConnectError
-from sloth.etcd.access import EtcdAccess
-from sloth.health.cluster_view import MEMBERS, NODES, PODS, STATUS, UNREACHABLE_CODE, UNREACHABLE_REASON
-from sloth.health.report import assess_health
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.health.rule_input_types import MEMBERS, NODES, PODS, STATUS, UNREACHABLE_CODE, UNREACHABLE_REASON
+from sloth.health.run_rules_and_report import assess_health
 from sloth.model.node import Profile
-from sloth.model.step import Result
-from sloth.phases.health_probe import HealthProbe, build_health_view
-from sloth.testing.contract import check_steps
+from sloth.model.node_step_types import Result
+from sloth.phases.collect_health_data import HealthProbe, build_health_view
+from sloth.testing.plugin_contract_checks import check_steps
 from tests.unit.phases.driving import Driver, cluster, node
 
-COVERS = ("sloth/phases/health_probe.py", "sloth/certificates/certificate_file.py")
+COVERS = ("sloth/phases/collect_health_data.py", "sloth/certificates/node_certificate_file_type.py")
 
 NODES_OF = [node("cp-1", 1, "control-plane"), node("work-1", 2)]
 CP = {"list etcd's members", "ask etcd's members", "read why etcd is not running", "list nodes", "list system pods"}

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import StepError
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from sloth.phases.hosts.addresses import build_address_query, check_host_addresses
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_inspect import GOOD, inspect, text

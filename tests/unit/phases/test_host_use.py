@@ -4,24 +4,24 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.facts import Facts
-from sloth.model.phase import Say
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do, Put
+from sloth.model.phase_and_request_types import Say
 from sloth.model.secret import Secret
-from sloth.model.step import Do, Put
-from sloth.node_setup.host_inventory import format_owner_line
 from sloth.node_setup.proxy_and_certificates import OUTBOUND_FILES
+from sloth.node_setup.track_and_undo_host_changes import format_owner_line
 from sloth.phases.host_ownership import build_host_ownership_query, find_host_conflicts
 from sloth.phases.host_requirements import list_host_problems
 from sloth.phases.hosts.uninstall import CleanHosts
-from sloth.phases.prepare import Prepare
-from sloth.testing.contract import reads_only
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
+from sloth.testing.plugin_contract_checks import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
 
 COVERS = (
     "sloth/phases/host_ownership.py",
     "sloth/node_setup/files/host-use.sh",
     "sloth/phases/host_requirements.py",
-    "sloth/phases/hosts/inventory.py",
+    "sloth/phases/hosts/record_changes_for_undo.py",
 )
 
 HOST = node("w-1", existing=True)

@@ -7,22 +7,22 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.certificates.clocks import require_issuer_clocks
+from sloth.certificates.check_node_clocks import require_issuer_clocks
 from sloth.errors import ConnectError, ManyErrors, StepError
-from sloth.model.facts import Facts
-from sloth.model.phase import Say
-from sloth.model.step import Result
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Result
+from sloth.model.phase_and_request_types import Say
 from sloth.node_setup.pod_network import pod_network_steps
+from sloth.phases.gather_node_facts import Inspect, build_inspection_script, parse_inspection_facts
 from sloth.phases.host_requirements import list_host_problems
-from sloth.phases.inspect import Inspect, build_inspection_script, parse_inspection_facts
-from sloth.testing.contract import reads_only
+from sloth.testing.plugin_contract_checks import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
 
 COVERS = (
-    "sloth/phases/inspect.py",
+    "sloth/phases/gather_node_facts.py",
     "sloth/phases/inspect.sh",
     "sloth/phases/host_requirements.py",
-    "sloth/certificates/clocks.py",
+    "sloth/certificates/check_node_clocks.py",
 )
 
 GOOD = {

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import yaml
 
-from sloth.model.phase import BalanceApi, Each, UpdateRecord
+from sloth.model.phase_and_request_types import BalanceApi, Each, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec, KubernetesSpec
-from sloth.phases.kubernetes.kubeconfig import Kubeconfig, ReadKubeconfig, build_named_kubeconfig
+from sloth.phases.kubernetes.save_admin_kubeconfig import Kubeconfig, ReadKubeconfig, build_named_kubeconfig
 from tests.unit.phases.orders import Named, Player, cluster
 
-COVERS = ("sloth/phases/kubernetes/kubeconfig.py",)
+COVERS = ("sloth/phases/kubernetes/save_admin_kubeconfig.py",)
 
 ADMIN = Secret(yaml.safe_dump({
     "clusters": [{"name": "kubernetes", "cluster": {"server": "https://127.0.0.1:6444", "certificate-authority-data": "Y2E="}}],

@@ -6,12 +6,12 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.certificates.kubelets import sign_kubelet_certificates
+from sloth.certificates.sign_kubelet_certificates import sign_kubelet_certificates
 from sloth.errors import SlothError
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from tests.unit.distributions.kubeadm.clusters import cluster
 
-COVERS = ("sloth/certificates/kubelets.py", "sloth/certificates/clocks.py")
+COVERS = ("sloth/certificates/sign_kubelet_certificates.py", "sloth/certificates/check_node_clocks.py")
 
 
 def find_signer(offsets):

@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.model.phase import Say
+from sloth.model.node_step_types import Ask, Result
+from sloth.model.phase_and_request_types import Say
 from sloth.model.spec import KubernetesSpec
-from sloth.model.step import Ask, Result
-from sloth.phases.mesh.latency import Latency, check_latencies, parse_ping_times
-from sloth.testing.contract import reads_only
+from sloth.phases.mesh.check_etcd_latency import Latency, check_latencies, parse_ping_times
+from sloth.testing.plugin_contract_checks import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
 
-COVERS = ("sloth/phases/mesh/latency.py",)
+COVERS = ("sloth/phases/mesh/check_etcd_latency.py",)
 
 PING = "rtt min/avg/max/mdev = 0.9/{}/{}/0.1 ms"
 

@@ -3,14 +3,14 @@
 from dataclasses import replace
 
 from sloth.model.node import Lease
-from sloth.model.phase import UpdateRecord
+from sloth.model.phase_and_request_types import UpdateRecord
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.phases.leases import Leases
+from sloth.phases.assign_node_names_and_addresses import Leases
 from tests.unit.phases.orders import Player, cluster, lease
 
-COVERS = ("sloth/phases/leases.py",)
+COVERS = ("sloth/phases/assign_node_names_and_addresses.py",)
 
 made = []
 

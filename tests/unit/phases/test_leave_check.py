@@ -3,12 +3,12 @@
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.model.phase import Each, UpdateRecord
+from sloth.model.phase_and_request_types import Each, UpdateRecord
 from sloth.phases.nodes.leave_check import LeaveCheck
 from tests.unit.phases.orders import cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/phases/nodes/leave_check.py", "sloth/phases/kubernetes/quorum.py")
+COVERS = ("sloth/phases/nodes/leave_check.py", "sloth/phases/kubernetes/etcd_quorum_guard.py")
 
 NAMES = ("cp-1", "cp-2", "cp-3", "work-1")
 STATES = dict.fromkeys(NAMES, "joined")

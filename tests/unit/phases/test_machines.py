@@ -6,10 +6,10 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.model.node import Machine
-from sloth.model.phase import BeginChange, MakeMachines, SurveyMachines, UpdateRecord
+from sloth.model.phase_and_request_types import BeginChange, MakeMachines, SurveyMachines, UpdateRecord
 from sloth.model.plan import Plan
-from sloth.model.recorded_machine import dump_machine
 from sloth.model.secret import Secret
+from sloth.model.serialize_machine import dump_machine
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.phases.find_machines import Survey, list_provider_names
 from sloth.phases.hosts.uninstall import record_host_logins

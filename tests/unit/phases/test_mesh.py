@@ -7,17 +7,17 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError, ManyErrors, StepError
-from sloth.mesh.wireguard import sort_peer_names
-from sloth.model.record import Record
+from sloth.mesh.render_wireguard_config import sort_peer_names
+from sloth.model.node_step_types import Do, Put, Result
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Do, Put, Result
 from sloth.phases.mesh.configure import Mesh
 from tests.unit.phases.driving import Driver, cluster, node
 
 COVERS = (
     "sloth/phases/mesh/configure.py",
-    "sloth/mesh/node_steps.py",
-    "sloth/mesh/wireguard.py",
+    "sloth/mesh/wireguard_setup_steps.py",
+    "sloth/mesh/render_wireguard_config.py",
     "sloth/mesh/pair_diagnosis.py",
     "sloth/phases/mesh/check.py",
 )

@@ -12,10 +12,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from sloth.mesh import wireguard
-from sloth.mesh.layout import Layout
-from sloth.mesh.membership import build_inputs_fact, group_outdated_nodes, read_view_digest
-from sloth.mesh.node_steps import (
+from sloth.mesh import render_wireguard_config
+from sloth.mesh.incremental_peer_changes import build_inputs_fact, group_outdated_nodes, read_view_digest
+from sloth.mesh.interface_name_and_paths import Layout
+from sloth.mesh.render_wireguard_config import MeshView, files_digest, peer_files
+from sloth.mesh.wireguard_setup_steps import (
     MAX_SEPARATE_PEER_FILES,
     UNCHANGED,
     edit_peers,
@@ -23,13 +24,17 @@ from sloth.mesh.node_steps import (
     read_peer_digests,
     update_peer_files,
 )
-from sloth.mesh.wireguard import MeshView, files_digest, peer_files
 from sloth.model.secret import Secret
 from sloth.phases.mesh.configure import Mesh, build_mesh_view
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_mesh import Host
 
-COVERS = ("sloth/mesh/membership.py", "sloth/mesh/layout.py", "sloth/mesh/node_steps.py", "sloth/phases/mesh/configure.py")
+COVERS = (
+    "sloth/mesh/incremental_peer_changes.py",
+    "sloth/mesh/interface_name_and_paths.py",
+    "sloth/mesh/wireguard_setup_steps.py",
+    "sloth/phases/mesh/configure.py",
+)
 
 
 class NotingHost(Host):
@@ -66,7 +71,9 @@ class Site:
         meanwhile()
         self.driver = Driver(record=self.driver.record, answer=lambda name, step: self.hosts[name].do(step))
         start = cluster(nodes, self.driver.record, facts).with_silent(dict.fromkeys(away, TimeoutError()))
-        with mock.patch.object(wireguard, "_render_peer_file", wraps=wireguard._render_peer_file) as render:
+        with mock.patch.object(
+            render_wireguard_config, "_render_peer_file", wraps=render_wireguard_config._render_peer_file
+        ) as render:
             view = build_mesh_view(self.driver.follow(Mesh().run(start)))
         assert all(self.hosts[each.name].peers == peer_files(each, view) for each in nodes if each.name not in away)
         self.driver.record = self.driver.record.with_nodes({name: {"joined": True} for name in self.hosts})

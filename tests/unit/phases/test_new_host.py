@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import StepError
-from sloth.model.facts import Facts
 from sloth.model.host_requirements import get_host_needs
 from sloth.model.node import Profile
-from sloth.model.phase import Say
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Say
+from sloth.phases.gather_node_facts import build_inspection_script
 from sloth.phases.host_requirements import list_required_ports
 from sloth.phases.hosts.preflight import build_preflight_query, check_new_host
-from sloth.phases.inspect import build_inspection_script
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_inspect import GOOD, Bare, inspect, text
 

@@ -6,16 +6,20 @@ import pytest
 
 from sloth.config.load import load_recorded_spec
 from sloth.errors import HostTakenError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Login, Node
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
+from sloth.phases.build_ssh_logins import Logins
 from sloth.phases.hosts.uninstall import recall_machine, recall_only_server
-from sloth.phases.logins import Logins
 from sloth.phases.machines.remove_first_advice import advise_removing_first
-from sloth.phases.plan import plan_node_changes
+from sloth.phases.plan_node_changes import plan_node_changes
 
-COVERS = ("sloth/phases/nodes/old_nodes.py", "sloth/phases/nodes/remove.py", "sloth/phases/machines/remove_first_advice.py")
+COVERS = (
+    "sloth/phases/nodes/keep_until_replaced.py",
+    "sloth/phases/nodes/remove.py",
+    "sloth/phases/machines/remove_first_advice.py",
+)
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 HOST = {"name": "b", "address": "192.0.2.2", "hostKey": KEY, "privateAddress": "10.1.0.2", "endpoints": ["192.0.2.9:51820"]}

@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, Say
-from sloth.operations.certificates.phase_encryption_key import RotateDistributionKeys
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Each, Say
+from sloth.operations.certificates.phase_rotate_secrets_key import RotateDistributionKeys
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/operations/certificates/phase_encryption_key.py",)
+COVERS = ("sloth/operations/certificates/phase_rotate_secrets_key.py",)
 
 SERVERS = ("cp-1", "cp-2", "cp-3")
 WELL = {1: "well", 2: "well", 3: "well"}

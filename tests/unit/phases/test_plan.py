@@ -10,11 +10,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sloth.errors import ConfigError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec, HostSpec, MeshSpec, NetworkSpec, PoolSpec
-from sloth.phases.plan import plan_node_changes
+from sloth.phases.plan_node_changes import plan_node_changes
 
-COVERS = ("sloth/phases/plan.py", "sloth/model/plan.py")
+COVERS = ("sloth/phases/plan_node_changes.py", "sloth/model/plan.py")
 
 
 def pool(name, count=1, role="worker", provider="local", hosts=()):

@@ -5,15 +5,15 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.addon_manager.selection import list_default_addons
-from sloth.cluster.up import list_up_phases
-from sloth.manifests.external_addon import ExternalAddons
+from sloth.addon_manager.select_and_order_addons import list_default_addons
+from sloth.cluster.up_phases import list_up_phases
+from sloth.manifests.addon_source_cache import ExternalAddons
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec
 from sloth.phases.addons.apply import Addons, PrefetchAddons
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/cluster/up.py",)
+COVERS = ("sloth/cluster/up_phases.py",)
 
 
 def running(*more, joined=("cp-1", "cp-2", "work-1")):

@@ -6,13 +6,13 @@ import pytest
 
 from sloth.errors import ConfigError, CredentialsError, ManyErrors
 from sloth.model.node import Machine
-from sloth.model.phase import ChoosePlacements as Choose
-from sloth.model.phase import Say, SurveyMachines, UpdateRecord
+from sloth.model.phase_and_request_types import ChoosePlacements as Choose
+from sloth.model.phase_and_request_types import Say, SurveyMachines, UpdateRecord
 from sloth.model.plan import Plan
-from sloth.phases.machines.preflight import Preflight
+from sloth.phases.machines.choose_cloud_placements import Preflight
 from tests.unit.phases.orders import Player, cluster, lease
 
-COVERS = ("sloth/phases/machines/preflight.py",)
+COVERS = ("sloth/phases/machines/choose_cloud_placements.py",)
 
 PLACE = {"size": "s", "location": "l", "image": "i"}
 

@@ -4,15 +4,15 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.facts import Facts
-from sloth.model.phase import Each
-from sloth.model.step import Do, Put, Upload
-from sloth.node_setup.metrics_history import history_steps
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do, Put, Upload
+from sloth.model.phase_and_request_types import Each
+from sloth.node_setup.install_metrics_recorder import history_steps
 from sloth.phases.completion_marker import digest_steps
-from sloth.phases.prepare import STAMP, Prepare, list_managed_paths
+from sloth.phases.prepare_hosts_for_kubernetes import STAMP, Prepare, list_managed_paths
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/phases/prepare.py", "sloth/node_setup/metrics_history.py")
+COVERS = ("sloth/phases/prepare_hosts_for_kubernetes.py", "sloth/node_setup/install_metrics_recorder.py")
 
 HISTORY = {"stamp.history": f"{digest_steps(history_steps())} ok"}
 

@@ -5,22 +5,22 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.etcd.access import EtcdAccess
-from sloth.etcd.members import Member
-from sloth.model.phase import Api, DeleteMachines, Each, Say
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.etcd.parse_member_list import Member
+from sloth.model.phase_and_request_types import Api, DeleteMachines, Each, Say
 from sloth.model.plan import Plan
-from sloth.phases.kubernetes.control_plane import ControlPlane
-from sloth.phases.kubernetes.quorum import guard_temporary_stop
+from sloth.phases.kubernetes.create_or_join_control_plane import ControlPlane
+from sloth.phases.kubernetes.etcd_quorum_guard import guard_temporary_stop
 from sloth.phases.nodes.remove import RemoveNodes
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
 COVERS = (
-    "sloth/phases/kubernetes/quorum.py",
+    "sloth/phases/kubernetes/etcd_quorum_guard.py",
     "sloth/phases/nodes/remove.py",
     "sloth/etcd/quorum.py",
-    "sloth/etcd/members.py",
-    "sloth/phases/kubernetes/control_plane.py",
-    "sloth/phases/pod_security.py",
+    "sloth/etcd/parse_member_list.py",
+    "sloth/phases/kubernetes/create_or_join_control_plane.py",
+    "sloth/phases/pod_security_warnings.py",
 )
 
 ACCESS = EtcdAccess(cacert="/ca", cert="/cert", key="/key", data_dir="/var/lib/etcd")

@@ -5,14 +5,18 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError, KubernetesError, StepError, UsageError
-from sloth.etcd.access import EtcdAccess
+from sloth.etcd.connection_settings import EtcdAccess
 from sloth.model.node import Login
-from sloth.model.phase import Api, Each, MakeMachines, Say, SurveyMachines, Together, UseLogins
-from sloth.model.step import Result, Wait
+from sloth.model.node_step_types import Result, Wait
+from sloth.model.phase_and_request_types import Api, Each, MakeMachines, Say, SurveyMachines, Together, UseLogins
 from sloth.phases.nodes.reboot import Reboot
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/phases/nodes/reboot.py", "sloth/phases/kubernetes/quorum.py", "sloth/etcd/steps.py")
+COVERS = (
+    "sloth/phases/nodes/reboot.py",
+    "sloth/phases/kubernetes/etcd_quorum_guard.py",
+    "sloth/etcd/member_and_snapshot_steps.py",
+)
 
 ACCESS = EtcdAccess(cacert="/ca", cert="/cert", key="/key", data_dir="/var/lib/etcd")
 GONE = ConnectError("connect/refused", "work-1 does not respond", hint="sloth up")

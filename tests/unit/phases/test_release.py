@@ -5,21 +5,21 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster import down_action
+from sloth.cluster import delete_cluster
 from sloth.cluster.controller_resources import CloudResources, Disk, FindCloudResources, Release
-from sloth.cluster.down import list_down_phases
+from sloth.cluster.down_phases import list_down_phases
 from sloth.errors import ConnectError, KubernetesError
-from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.phase import Api
-from sloth.model.record import Record
+from sloth.manifests.addon_source_cache import ExternalAddons
+from sloth.model.phase_and_request_types import Api
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec
 from sloth.phases.addons.apply import Addons
-from sloth.phases.dependencies import Tools
+from sloth.phases.injected_tools import Tools
 from tests.unit.clouds.toy import TOY
 from tests.unit.phases.orders import Player, cluster
 
-COVERS = ("sloth/cluster/down_action.py", "sloth/cluster/controller_resources.py", "sloth/cluster/down.py")
+COVERS = ("sloth/cluster/delete_cluster.py", "sloth/cluster/controller_resources.py", "sloth/cluster/down_phases.py")
 
 DATA = Disk(name="pvc-1", handle="7", driver="csi.toy", claim=("shop", "data"), size="10Gi", stays=False)
 KEPT = replace(DATA, name="pvc-2", handle="8", claim=("shop", "kept"), stays=True)
@@ -66,13 +66,13 @@ def test_down_goes_on_without_an_answer_and_says_so():
     tools = SimpleNamespace(login_for=None, reach=())
     record = replace(Record(cluster="c"), kubeconfig=Secret("k", known=False))
     context = SimpleNamespace(record=record, attempt=attempt, tools=tools, cluster=lambda **_: None)
-    made = down_action._find_kubernetes_resources(context, [TOY])
-    assert made.going == [] and "its API did not respond (cp-1: no answer)" in down_action._describe_undeleted(made)[0]
-    assert down_action._find_kubernetes_resources(context, []) == CloudResources(), "without clouds nobody is asked"
+    made = delete_cluster._find_kubernetes_resources(context, [TOY])
+    assert made.going == [] and "its API did not respond (cp-1: no answer)" in delete_cluster._describe_undeleted(made)[0]
+    assert delete_cluster._find_kubernetes_resources(context, []) == CloudResources(), "without clouds nobody is asked"
 
 
 def test_what_is_left_is_listed():
-    assert down_action._describe_undeleted(MADE) == [
+    assert delete_cluster._describe_undeleted(MADE) == [
         "load balancer of service shop/web",
         "volume 7 (csi.toy, 10Gi, PVC shop/data)",
         "volume 8 (csi.toy, 10Gi, PVC shop/kept): its reclaim policy keeps it",

@@ -5,19 +5,19 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError, CredentialsError, KubernetesError, StepError
-from sloth.model.phase import Api, DeleteMachines, Each, Say, UpdateRecord, UseLogins
+from sloth.model.node_step_types import Do
+from sloth.model.phase_and_request_types import Api, DeleteMachines, Each, Say, UpdateRecord, UseLogins
 from sloth.model.plan import Plan
-from sloth.model.step import Do
-from sloth.phases.find_server import find_working_server
+from sloth.phases.find_control_plane_node import find_working_server
 from sloth.phases.nodes.remove import RemoveNodes
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
 COVERS = (
     "sloth/phases/nodes/remove.py",
-    "sloth/phases/leaving_nodes.py",
-    "sloth/phases/kubernetes/quorum.py",
-    "sloth/phases/find_server.py",
-    "sloth/phases/pod_security.py",
+    "sloth/phases/connect_to_leaving_nodes.py",
+    "sloth/phases/kubernetes/etcd_quorum_guard.py",
+    "sloth/phases/find_control_plane_node.py",
+    "sloth/phases/pod_security_warnings.py",
     "sloth/phases/hosts/uninstall.py",
 )
 

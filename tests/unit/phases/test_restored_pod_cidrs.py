@@ -7,13 +7,13 @@ import pytest
 from sloth.backup.state_entries import with_unfinished_restore
 from sloth.model.spec import NetworkSpec
 from sloth.operations.backup.phase_restore import RestoreData
-from sloth.operations.backup.pod_cidrs import delete_nodes_with_old_cidr
+from sloth.operations.backup.release_stale_pod_cidrs import delete_nodes_with_old_cidr
 from tests.unit.distributions.kubeadm.clusters import cluster
 from tests.unit.distributions.kubeadm.run import run
 from tests.unit.phases.driving import Driver
 from tests.unit.phases.test_backup import OPENED, RESTORING, Toy, flat, three
 
-COVERS = ("sloth/operations/backup/phase_restore.py", "sloth/operations/backup/pod_cidrs.py")
+COVERS = ("sloth/operations/backup/phase_restore.py", "sloth/operations/backup/release_stale_pod_cidrs.py")
 
 READ = "read the restored pod CIDRs"
 

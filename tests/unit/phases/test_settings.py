@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, Say
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Each, Say
 from sloth.model.secret import Secret
-from sloth.phases.kubernetes.settings import Settings
+from sloth.phases.kubernetes.apply_control_plane_settings import Settings
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/phases/kubernetes/settings.py",)
+COVERS = ("sloth/phases/kubernetes/apply_control_plane_settings.py",)
 
 WELL = {1: "well", 2: "well", 3: "well"}
 

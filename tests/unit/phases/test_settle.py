@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.facts import Facts
-from sloth.model.phase import Each
-from sloth.model.step import Do
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do
+from sloth.model.phase_and_request_types import Each
 from sloth.phases.completion_marker import digest_steps
 from sloth.phases.kubernetes.await_ready import STAMP, ClusterServices, build_fingerprint_step
 from tests.unit.phases.orders import cluster

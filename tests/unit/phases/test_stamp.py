@@ -6,8 +6,8 @@ from types import MappingProxyType
 
 import pytest
 
+from sloth.model.node_step_types import Ask, Do, Put, Retry, Upload, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Retry, Upload, Wait
 from sloth.phases import completion_marker
 from sloth.phases.completion_marker import VERIFY, digest_steps, with_stamp
 

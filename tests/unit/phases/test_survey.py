@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from sloth.model.node import Machine
-from sloth.model.phase import SurveyMachines
+from sloth.model.phase_and_request_types import SurveyMachines
 from sloth.phases.find_machines import Survey
 from tests.unit.phases.orders import Player, cluster, lease
 

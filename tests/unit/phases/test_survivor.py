@@ -3,12 +3,12 @@
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.etcd.members import Member
-from sloth.operations.backup.phase_quorum_check import CheckSurvivorQuorum
+from sloth.etcd.parse_member_list import Member
+from sloth.operations.backup.phase_check_survivor_quorum import CheckSurvivorQuorum
 from tests.unit.phases.orders import Named, Player, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/operations/backup/phase_quorum_check.py", "sloth/etcd/quorum.py", "sloth/etcd/members.py")
+COVERS = ("sloth/operations/backup/phase_check_survivor_quorum.py", "sloth/etcd/quorum.py", "sloth/etcd/parse_member_list.py")
 
 START = cluster("cp-1", "cp-2", "cp-3", states={"cp-1": "joined"})
 

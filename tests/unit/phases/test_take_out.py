@@ -6,14 +6,14 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.model.facts import Facts
-from sloth.model.phase import Api, Each, Say
-from sloth.operations.recover.phase import RemoveDamagedMembers
-from sloth.phases.find_server import find_working_server
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Api, Each, Say
+from sloth.operations.recover.diagnose_and_repair_phases import RemoveDamagedMembers
+from sloth.phases.find_control_plane_node import find_working_server
 from tests.unit.phases.orders import Named, Player, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
-COVERS = ("sloth/operations/recover/phase.py", "sloth/phases/find_server.py")
+COVERS = ("sloth/operations/recover/diagnose_and_repair_phases.py", "sloth/phases/find_control_plane_node.py")
 
 NAMES = ("cp-1", "cp-2", "cp-3")
 STATES = dict.fromkeys(NAMES, "joined")

@@ -6,20 +6,20 @@ from datetime import UTC, datetime
 import pytest
 
 from sloth.errors import KubernetesError, StepError
-from sloth.model.facts import Facts
-from sloth.model.join_tokens import JoinTokens, parse_join_tokens
-from sloth.model.phase import Each, Say, UpdateRecord
+from sloth.model.join_token_rotation import JoinTokens, parse_join_tokens
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.operations.certificates.phase_join_tokens import RotateTokens
-from sloth.operations.state.rollback_keys import with_fresh_join_tokens
+from sloth.operations.certificates.phase_rotate_join_tokens import RotateTokens
+from sloth.operations.state.keep_new_keys_on_rollback import with_fresh_join_tokens
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
 COVERS = (
-    "sloth/model/join_tokens.py",
-    "sloth/certificates/renew.py",
-    "sloth/operations/certificates/phase_join_tokens.py",
-    "sloth/operations/state/rollback_keys.py",
+    "sloth/model/join_token_rotation.py",
+    "sloth/certificates/renew_control_plane_phase.py",
+    "sloth/operations/certificates/phase_rotate_join_tokens.py",
+    "sloth/operations/state/keep_new_keys_on_rollback.py",
 )
 
 SERVERS = ("cp-1", "cp-2", "cp-3")

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.contracts.artifact_delivery import PINNED, RELEASED
-from sloth.model.facts import Facts, Untouched
-from sloth.model.record import NodeRecord
+from sloth.contracts.artifact_install_steps import PINNED, RELEASED
+from sloth.model.node_inspection_facts import Facts, Untouched
+from sloth.model.saved_cluster_state import NodeRecord
 from sloth.phases.hosts.disk_space import estimate_missing_artifact_size
 from sloth.phases.hosts.unpin_images import UnpinImages
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, VERSION, cluster

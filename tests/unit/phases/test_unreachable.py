@@ -6,33 +6,33 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.mesh.wireguard import MeshView
-from sloth.model.encryption import parse
-from sloth.model.facts import Facts
-from sloth.model.kube_proxy import KubeProxySpec
+from sloth.mesh.render_wireguard_config import MeshView
+from sloth.model.kube_proxy_settings import KubeProxySpec
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Ask, Wait
 from sloth.model.secret import Secret
+from sloth.model.secrets_at_rest_key_rotation import parse
 from sloth.model.spec import NetworkSpec
-from sloth.model.step import Ask, Wait
-from sloth.phases.inspect import Inspect
+from sloth.phases.gather_node_facts import Inspect
 from sloth.phases.kubernetes.await_ready import ClusterServices, build_fingerprint_step
-from sloth.phases.kubernetes.encryption import EncryptionKey
+from sloth.phases.kubernetes.encrypt_secrets_at_rest import EncryptionKey
 from sloth.phases.kubernetes.harden import Harden
-from sloth.phases.kubernetes.node_services import KubeProxy
-from sloth.phases.kubernetes.workers import Workers
+from sloth.phases.kubernetes.join_workers import Workers
+from sloth.phases.kubernetes.update_kube_proxy_and_workers import KubeProxy
 from sloth.phases.mesh import check
 from sloth.phases.mesh.configure import with_resolved_mtu
-from sloth.phases.prepare import Prepare
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 from sloth.phases.unreachable import continue_without_unreachable
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, facts, kubernetes
 from tests.unit.phases.driving import Driver
 
 COVERS = (
     "sloth/phases/unreachable.py",
-    "sloth/phases/kubernetes/node_services.py",
+    "sloth/phases/kubernetes/update_kube_proxy_and_workers.py",
     "sloth/phases/kubernetes/harden.py",
     "sloth/phases/kubernetes/await_ready.py",
-    "sloth/phases/kubernetes/encryption.py",
-    "sloth/phases/kubernetes/workers.py",
+    "sloth/phases/kubernetes/encrypt_secrets_at_rest.py",
+    "sloth/phases/kubernetes/join_workers.py",
     "sloth/phases/mesh/check.py",
 )
 

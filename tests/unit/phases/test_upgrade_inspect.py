@@ -2,13 +2,13 @@
 
 from dataclasses import replace
 
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from sloth.operations.upgrade.phase_inspect import INSPECTION_FACT, read_inspection
-from sloth.phases.nodes.rolling.checks import check_pool_limits, map_pool_limits
-from sloth.phases.nodes.rolling.finding import get_severity_label
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
+from sloth.phases.nodes.rolling.preflight_checks import check_pool_limits, map_pool_limits
 from tests.unit.phases.orders import cluster
 
-COVERS = ("sloth/phases/nodes/rolling/checks.py", "sloth/operations/upgrade/phase_inspect.py")
+COVERS = ("sloth/phases/nodes/rolling/preflight_checks.py", "sloth/operations/upgrade/phase_inspect.py")
 
 
 def seen(*, share="2", **nodes):

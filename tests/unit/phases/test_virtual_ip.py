@@ -7,24 +7,24 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.cluster.target_filter import limit_phases_to_targets
+from sloth.cluster.limit_up_to_target_nodes import limit_phases_to_targets
 from sloth.config.load import load
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.errors import ConfigError, ConnectError, UsageError
-from sloth.health.cluster_view import View
+from sloth.health.rule_input_types import View
 from sloth.health.virtual_ip import check_virtual_ip
-from sloth.model.facts import Facts
-from sloth.model.phase import BalanceApi, PublishDns
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put
+from sloth.model.phase_and_request_types import BalanceApi, PublishDns
 from sloth.model.secret import Secret
 from sloth.model.spec import DnsSpec, NetworkSpec
-from sloth.model.step import Put
 from sloth.model.virtual_ip import VirtualIpSpec
 from sloth.node_setup.virtual_ip import SCRIPT
 from sloth.operations.health.phase_drift import VirtualIpDrift
-from sloth.phases.inspect import Inspect
-from sloth.phases.kubernetes.kubeconfig import Kubeconfig
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.kubernetes.save_admin_kubeconfig import Kubeconfig
 from sloth.phases.kubernetes.virtual_ip import VirtualIp, plan_routers
-from sloth.phases.machines.dns import Dns
+from sloth.phases.machines.publish_api_dns_name import Dns
 from sloth.phases.virtual_ip_check import CheckVirtualIp, read_virtual_ip_facts
 from tests.unit.k3s_family import clusters
 from tests.unit.phases.driving import Driver
@@ -35,10 +35,10 @@ COVERS = (
     "sloth/model/virtual_ip.py",
     "sloth/node_setup/virtual_ip.py",
     "sloth/phases/kubernetes/virtual_ip.py",
-    "sloth/phases/machines/dns.py",
+    "sloth/phases/machines/publish_api_dns_name.py",
     "sloth/phases/virtual_ip_check.py",
     "sloth/operations/health/phase_drift.py",
-    "sloth/cluster/target_filter.py",
+    "sloth/cluster/limit_up_to_target_nodes.py",
 )
 
 ADDRESS = "192.0.2.50"

@@ -6,20 +6,25 @@ import pytest
 
 from sloth.cluster.replace_guard import RequireDirectRoute
 from sloth.errors import ConfigError, ConnectError, UsageError
-from sloth.model.address import SshServer, find_duplicate_hosts
-from sloth.model.facts import Facts
 from sloth.model.node import Login
-from sloth.model.phase import UseLogins
-from sloth.model.step import Result
-from sloth.node_setup.host_inventory import format_owner_line
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Result
+from sloth.model.normalize_host_addresses import SshServer, find_duplicate_hosts
+from sloth.model.phase_and_request_types import UseLogins
+from sloth.node_setup.track_and_undo_host_changes import format_owner_line
+from sloth.phases.build_ssh_logins import MAX_RELAYS, Logins
 from sloth.phases.hosts.uninstall import CleanHosts, clean_removed_host, record_host_logins
-from sloth.phases.logins import MAX_RELAYS, Logins
 from sloth.phases.mesh.configure import update_and_test_peers
 from sloth.ssh.keys import fingerprint, generate_key_pair, strip_key_comment
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 from tests.unit.phases.driving import Driver, cluster, node
 
-COVERS = ("sloth/cluster/replace_guard.py", "sloth/model/address.py", "sloth/phases/logins.py", "sloth/phases/hosts/uninstall.py")
+COVERS = (
+    "sloth/cluster/replace_guard.py",
+    "sloth/model/normalize_host_addresses.py",
+    "sloth/phases/build_ssh_logins.py",
+    "sloth/phases/hosts/uninstall.py",
+)
 
 UNDO = "remove what sloth installed, restore what was there"
 ONE, OTHER = strip_key_comment(generate_key_pair().public), strip_key_comment(generate_key_pair().public)

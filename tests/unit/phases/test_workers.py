@@ -3,10 +3,10 @@
 import pytest
 
 from sloth.errors import ManyErrors, StepError
-from sloth.phases.kubernetes.workers import Workers
+from sloth.phases.kubernetes.join_workers import Workers
 from tests.unit.phases.orders import Named, Player, cluster
 
-COVERS = ("sloth/phases/kubernetes/workers.py",)
+COVERS = ("sloth/phases/kubernetes/join_workers.py",)
 
 WORKERS = Workers(Named())
 INFO = {"join_info": "info"}

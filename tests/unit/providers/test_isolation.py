@@ -6,27 +6,27 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.clouds.user_data import render_user_data
 from sloth.errors import ConfigError
-from sloth.model.facts import Facts
-from sloth.model.step import Put
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Put
 from sloth.phases.addons.apply import Addons
 from sloth.phases.addons.keyless import skip_addons_lacking_identity
+from sloth.phases.apply_custom_host_setup import SetUpNewHosts
 from sloth.phases.completion_marker import digest_steps
-from sloth.phases.host_setup import SetUpNewHosts
-from sloth.phases.hosts.cloud_filter import cloud_filter_steps
-from sloth.phases.hosts.nat import nat_steps
+from sloth.phases.hosts.install_cloud_packet_filter import cloud_filter_steps
+from sloth.phases.hosts.update_nat_rule import nat_steps
 from sloth.phases.machines.create import build_machine_request
-from sloth.pulumi.stack_layout import build_placement_settings
+from sloth.pulumi.assign_servers_to_stacks import build_placement_settings
 from tests.kube.addons.test_clouds import addon_spec, cluster_of, of, rendered
 from tests.unit.autoscaler.test_spec import problems
 
 COVERS = (
-    "sloth/phases/hosts/cloud_filter.py",
+    "sloth/phases/hosts/install_cloud_packet_filter.py",
     "sloth/phases/addons/keyless.py",
     "sloth/clouds/user_data.py",
-    "sloth/phases/host_setup.py",
+    "sloth/phases/apply_custom_host_setup.py",
 )
 
 EXISTING = {

@@ -5,9 +5,9 @@ from __future__ import annotations
 from types import SimpleNamespace as Some
 
 from sloth.errors import MachinesError
-from sloth.model.cloud import CloudPlan, Found, ServerPlan
+from sloth.model.cloud_plugin_types import CloudPlan, Found, ServerPlan
 from sloth.model.secret import Secret
-from sloth.pulumi.events import Change, Report, ResourceReading
+from sloth.pulumi.translate_progress_events import Change, Report, ResourceReading
 from tests.unit.clouds.toy import ToyCloud
 
 SERVER, NETWORK = "toy:index/server:Server", "toy:index/network:Network"

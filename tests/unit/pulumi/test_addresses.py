@@ -10,16 +10,16 @@ import pytest
 
 from sloth import registry
 from sloth.cluster.change.control_plane_move import _explain_kept_address
-from sloth.engine.stop import Stop
-from sloth.model.cloud import CloudPlan, Found, PublicAddress, ServerPlan
-from sloth.model.ownership import Deletion, Owners
-from sloth.model.record import Record
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
+from sloth.model.cloud_plugin_types import CloudPlan, Found, PublicAddress, ServerPlan
+from sloth.model.cloud_resource_ownership import Deletion, Owners
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, AddonSpec, AutoscaleSpec, ClusterSpec, OpenPort, PoolSpec
-from sloth.pulumi.inventory import Inventory
-from sloth.pulumi.kept_addresses import KeptAddresses
+from sloth.pulumi.gather_ownership_evidence import Inventory
+from sloth.pulumi.persistent_public_ips import KeptAddresses
 
-COVERS = ("sloth/pulumi/kept_addresses.py", "sloth/model/kept_address.py")
+COVERS = ("sloth/pulumi/persistent_public_ips.py", "sloth/model/persistent_public_ip_tags.py")
 IP, OTHER_IP = "203.0.113.5", "203.0.113.6"
 OURS, EARLIER = "kept-1111", "kept-2222"
 
@@ -124,7 +124,9 @@ def test_address_that_somebody_else_has_given_a_server_is_not_adopted():
 @pytest.mark.parametrize("keeps", [True, False])
 def test_address_of_a_leaving_node_is_reserved_or_its_loss_is_announced(cloud, keeps, monkeypatch):
     written = []
-    monkeypatch.setattr("sloth.pulumi.kept_addresses.write_addresses", lambda cloud, engine, stop, writes: written.extend(writes))
+    monkeypatch.setattr(
+        "sloth.pulumi.persistent_public_ips.write_addresses", lambda cloud, engine, stop, writes: written.extend(writes)
+    )
     addresses = survey(make_server(IP, is_adoptable=cloud != "aws"), keeps=keeps, cloud=cloud)
     assert len(addresses.add_descriptions(Owners()).unkept_addresses) == keeps
     addresses.keep(make_plans(user_data=Secret("")), ["work-1"])  # as in the autoscaler, no goal names the node

@@ -5,21 +5,21 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.clouds.capacity_refusals import Choice, with_refused_choices
-from sloth.clouds.images import Images
+from sloth.clouds.choose_node_image import Images
 from sloth.errors import ConfigError, MachinesError
-from sloth.model.cloud import Found, PriceList
-from sloth.model.managed import Seen, SeenCluster, SeenPool
-from sloth.model.record import Record
-from sloth.pulumi import machines, stack_layout
-from sloth.pulumi.capacity_cleanup import clean_up_refused_servers
-from sloth.pulumi.events import Change, Report
+from sloth.model.cloud_plugin_types import Found, PriceList
+from sloth.model.managed_cluster_types import Seen, SeenCluster, SeenPool
+from sloth.model.saved_cluster_state import Record
+from sloth.pulumi import assign_servers_to_stacks, manage_cloud_machines
+from sloth.pulumi.clean_up_after_no_capacity import clean_up_refused_servers
 from sloth.pulumi.managed_cluster import PulumiManagedService
 from sloth.pulumi.node_placement import place_nodes
 from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.translate_progress_events import Change, Report
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 from tests.unit.pulumi.test_machines import Run
 
-COVERS = ("sloth/clouds/availability_errors.py", "sloth/clouds/images.py")
+COVERS = ("sloth/clouds/availability_errors.py", "sloth/clouds/choose_node_image.py")
 
 FULL = MachinesError("cloud/capacity", "no capacity available", hint="sloth up")
 VOLUMES = [{"name": "data", "size": "10Gi"}]
@@ -33,7 +33,7 @@ def clear(created, state, *, failed=None, existing=(), dependencies=()):
     stack = SimpleNamespace(
         state=lambda: {"resources": resources}, destroy=deleted.extend, engine=SimpleNamespace(cloud="toy", faults=(), emit=repr)
     )
-    plan = SimpleNamespace(servers=[stack_layout.build_server_plan(name, PLACEMENT, None) for name in ("w-1", "w-2")])
+    plan = SimpleNamespace(servers=[assign_servers_to_stacks.build_server_plan(name, PLACEMENT, None) for name in ("w-1", "w-2")])
     found = [Found(kind="server", id=name, name=name, node=name) for name in existing]
     changes = {name: Change(token="toy", name=name, action="create", urn=name) for name in created}
     report = Report(changes=changes, failed={"w-1": "no capacity", **(failed or {})})
@@ -85,7 +85,7 @@ def test_a_node_stays_in_its_stack_and_with_its_volume(state, choice, monkeypatc
 
 
 def test_no_node_is_placed_at_a_cloud_with_an_obstacle(tmp_path, monkeypatch):
-    monkeypatch.setattr(machines, "query_cloud", lambda engine, question: question())
+    monkeypatch.setattr(manage_cloud_machines, "query_cloud", lambda engine, question: question())
     run = Run(tmp_path)
     run.cloud.obstacle = lambda: "its API is gone"
     with pytest.raises(ConfigError) as caught:

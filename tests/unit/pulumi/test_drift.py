@@ -8,15 +8,15 @@ from types import SimpleNamespace as Some
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.cloud import Volume
 from sloth.model.cloud_drift import Addition, DriftRules, Marks
+from sloth.model.cloud_plugin_types import Volume
 from sloth.model.plan import MachineChange
 from sloth.operations.health.drift_action import list_machine_drift
 from sloth.pulumi.apply_stack import Task, apply_stack_plan, preview_changes
-from sloth.pulumi.cloud_reader import PulumiReader
-from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated_drift, plan_state_update
-from sloth.pulumi.events import SECRET_KEY, Change, Report, ResourceReading
-from sloth.pulumi.missing_servers import require_servers_deleted
+from sloth.pulumi.decide_which_drift_to_undo import Policy, StateUpdate, find_tolerated_drift, plan_state_update
+from sloth.pulumi.read_resources_outside_stacks import PulumiReader
+from sloth.pulumi.translate_progress_events import SECRET_KEY, Change, Report, ResourceReading
+from sloth.pulumi.verify_missing_servers_deleted import require_servers_deleted
 from tests.unit.pulumi.engine import CLOUD, Declared, Stack, World, plan
 
 COVERS = ("sloth/model/cloud_drift.py", "sloth/operations/health/drift_action.py")
@@ -99,7 +99,7 @@ def test_a_deleted_volume_is_refused_before_the_state_forgets_it(tmp_path, monke
         apply_stack_plan(task)
     assert (caught.value.code, task.stack.calls) == ("cloud/volume-deleted", [])
     monkeypatch.setenv("SLOTH_EMPTY_VOLUMES", "work-2-data,work-1-data")
-    monkeypatch.setattr("sloth.pulumi.stack_task.build_stack_program", Declared)
+    monkeypatch.setattr("sloth.pulumi.stack_with_plan.build_stack_program", Declared)
     task = task_with(tmp_path, report, report)
     apply_stack_plan(task)
     assert task.stack.calls == ["refresh", "up"]

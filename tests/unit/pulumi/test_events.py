@@ -6,7 +6,7 @@ from types import SimpleNamespace as Some
 
 import pytest
 
-from sloth.pulumi.events import CHANGES, Change, Progress, Report, get_logical_name, strip_color_markup
+from sloth.pulumi.translate_progress_events import CHANGES, Change, Progress, Report, get_logical_name, strip_color_markup
 
 SERVER, STACK = "toy:index/server:Server", "pulumi:pulumi:Stack"
 

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from sloth import registry
-from sloth.contracts.cloud import Cloud
+from sloth.contracts.cloud_plugin_base import Cloud
 from sloth.model.secret import Secret
 from sloth.pulumi import error_translation
 from sloth.pulumi.error_translation import classify_error_text, translate_failure

@@ -6,8 +6,8 @@ import pytest
 
 from sloth import registry
 from sloth.errors import MachinesError
-from sloth.pulumi.events import Report
 from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.translate_progress_events import Report
 from sloth.pulumi.workspace import SCRATCH_KEY, Engine
 
 # terraform-provider-azurerm, provider.go

@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 import pytest
 
 from sloth.errors import StateError
-from sloth.pulumi import lock_holders as module
-from sloth.pulumi.lock_holders import LockHolders
+from sloth.pulumi import wait_for_stack_lock as module
+from sloth.pulumi.wait_for_stack_lock import LockHolders
 
 HOST = socket.gethostname()
 HEAD = "error: the stack is currently locked by {} lock(s). Either wait for the other process(es) to end or delete the lock file."

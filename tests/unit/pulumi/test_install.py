@@ -14,22 +14,22 @@ from functools import partial
 import pytest
 
 from sloth import registry
-from sloth.artifacts import provisioning
+from sloth.artifacts import download_or_build_all
+from sloth.artifacts.artifact_list_json_format import dump_index, to_index_entry
 from sloth.artifacts.http_download import Http
-from sloth.artifacts.index_format import dump_index, to_index_entry
 from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.mirror_layout import Variant
-from sloth.contracts.cloud import Cloud, Sdk
+from sloth.contracts.cloud_plugin_base import Cloud, Sdk
 from sloth.errors import ConfigError, MachinesError, StateError
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.install_hints import suggest_extra_install
 from sloth.operations.doctor import cloud_checks
-from sloth.operations.doctor.finding import Context
+from sloth.operations.doctor.finding_and_context_types import Context
 from sloth.pulumi import cli_binary, install, plugins
 from tests.unit.artifacts.test_upstream import tar_gz
 from tests.unit.artifacts.web import running
 
-COVERS = ("sloth/operations/doctor/finding.py", "sloth/operations/doctor/cloud_checks.py")
+COVERS = ("sloth/operations/doctor/finding_and_context_types.py", "sloth/operations/doctor/cloud_checks.py")
 
 SDK = Sdk(module="pulumi_toy", plugin="toy", extra="toy")
 PROGRAM = b"#!/bin/sh\necho v3.259.0\n"
@@ -163,7 +163,7 @@ def release(sdk, monkeypatch):
         here = [replace(need, **{at: getattr(need, at).replace("https://github.com", web.url) for at in ("url", "checksum_url")})]
         monkeypatch.setenv("no_proxy", "127.0.0.1")
         monkeypatch.setattr(plugins, "build_plugin_need", lambda _: here[0])
-        monkeypatch.setattr(provisioning, "Http", partial(Http, schemes=frozenset({"http"}), pause=0, timeout=5))
+        monkeypatch.setattr(download_or_build_all, "Http", partial(Http, schemes=frozenset({"http"}), pause=0, timeout=5))
 
         def publish(program):
             archive, variant = tar_gz(**{need.member: program}), Variant(need=here[0], origin="upstream")
@@ -284,7 +284,7 @@ class TestDoctor:
 
     def test_without_the_sdk_it_comes_first(self, monkeypatch):
         monkeypatch.setitem(sys.modules, "pulumi_hcloud", None)
-        monkeypatch.setattr("sloth.runtime.requirements.find_install_command", lambda _: "")
+        monkeypatch.setattr("sloth.runtime.check_local_requirements.find_install_command", lambda _: "")
         found = self.find("hcloud")
         assert not found["sdk-hcloud"].ok and found["sdk-hcloud"].hint == suggest_extra_install("hcloud")
         assert not found["plugin-hcloud"].ok and found["plugin-hcloud"].work is None

@@ -10,12 +10,12 @@ from types import SimpleNamespace as Some
 import pytest
 
 from sloth.model.cloud_drift import Addition, Marks
-from sloth.pulumi.drift import Policy, find_tolerated_drift, treat_import_diffs_as_drift
-from sloth.pulumi.events import SECRET_KEY, Change, Report, ResourceReading
-from sloth.pulumi.external_additions import ExternalAdditions
+from sloth.pulumi.decide_which_drift_to_undo import Policy, find_tolerated_drift, treat_import_diffs_as_drift
 from sloth.pulumi.external_change_notices import report_newly_kept
+from sloth.pulumi.find_externally_added_resources import ExternalAdditions
 from sloth.pulumi.preserve_external_values import add_kept_to_properties, correct_stored_inputs, preserve_kept_values
 from sloth.pulumi.property_ownership import Kept, parse_document, remove_kept_from_inputs
+from sloth.pulumi.translate_progress_events import SECRET_KEY, Change, Report, ResourceReading
 from tests.clouds.fakes.wire import at, with_value
 
 MARKS = Marks(

@@ -8,11 +8,11 @@ from dataclasses import replace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.contracts.cloud import Abilities
+from sloth.contracts.cloud_plugin_base import Abilities
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, KubernetesSpec
-from sloth.pulumi import stack_layout
-from sloth.pulumi.stack_layout import (
+from sloth.pulumi import assign_servers_to_stacks
+from sloth.pulumi.assign_servers_to_stacks import (
     STACK_SIZE,
     assign_stacks,
     build_placement_settings,
@@ -124,4 +124,6 @@ def test_a_server_stays_as_it_was_made_when_its_pool_changes():
     kept = placed(before, "work-1")["work-1"]
     assert (kept["spot"], kept["volumes"], kept["pool"], kept["role"]) == (True, VOLUMES, "work", "worker")
     assert build_server_plan("work-1", kept, None).spot
-    assert kept["volumes"] is not VOLUMES and stack_layout.build_server_plan("work-1", kept, None).volumes[0].size == 100
+    assert (
+        kept["volumes"] is not VOLUMES and assign_servers_to_stacks.build_server_plan("work-1", kept, None).volumes[0].size == 100
+    )

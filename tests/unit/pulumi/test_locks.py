@@ -9,8 +9,8 @@ import time
 import pytest
 
 from sloth.errors import StateError
-from sloth.pulumi import locks
-from sloth.pulumi.locks import DirectoryStorage, purge_removed_stack_files, remove_dead_locks, unlock_all_stacks
+from sloth.pulumi import remove_stale_locks
+from sloth.pulumi.remove_stale_locks import DirectoryStorage, purge_removed_stack_files, remove_dead_locks, unlock_all_stacks
 
 
 @pytest.fixture
@@ -42,7 +42,7 @@ def test_locks_of_dead_engines_go_and_are_named(tmp_path, shelf):
 
 
 def test_a_living_engine_keeps_its_lock_and_nothing_else_goes(tmp_path, shelf, monkeypatch):
-    monkeypatch.setattr(locks, "is_pulumi_running", lambda pid: pid == os.getpid())
+    monkeypatch.setattr(remove_stale_locks, "is_pulumi_running", lambda pid: pid == os.getpid())
     paths = [lock(tmp_path, "sloth-shop", "hcloud", pid=os.getpid()), lock(tmp_path, "sloth-shop", "aws", pid=dead())]
     with pytest.raises(StateError) as error:
         unlock_all_stacks(shelf, "sloth-shop")
@@ -63,7 +63,7 @@ def test_without_any_lock_there_is_nothing_to_do(shelf):
 
 
 def test_only_locks_that_are_certainly_dead_are_swept(tmp_path, shelf, monkeypatch):
-    monkeypatch.setattr(locks, "is_pulumi_running", lambda pid: pid == os.getpid())
+    monkeypatch.setattr(remove_stale_locks, "is_pulumi_running", lambda pid: pid == os.getpid())
     kept = [
         lock(tmp_path, "sloth-shop", "hcloud", "living", pid=os.getpid()),
         lock(tmp_path, "sloth-shop", "hcloud", "fresh", host="elsewhere"),

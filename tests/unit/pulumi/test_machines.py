@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesError
-from sloth.model.cloud import Found, PriceList
+from sloth.model.cloud_plugin_types import Found, PriceList
 from sloth.model.node import Machine
 from sloth.model.plan import MachineRequest
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec
-from sloth.pulumi import machines, plan_rows, stack_layout, success_marker
-from sloth.pulumi.machines import CloudMachines
-from sloth.pulumi.supervise import ActivityTimer
+from sloth.pulumi import assign_servers_to_stacks, manage_cloud_machines, plan_rows, success_marker
+from sloth.pulumi.manage_cloud_machines import CloudMachines
+from sloth.pulumi.supervise_parallel_stacks import ActivityTimer
 from tests.unit.clouds.toy import ToyCloud, catalogue, pool, spec
 from tests.unit.pulumi.engine import SERVER, Declared, Some, Stacks, World
 
@@ -103,9 +103,9 @@ class Run:
 @pytest.fixture
 def run(tmp_path, monkeypatch):
     run = Run(tmp_path)
-    monkeypatch.setattr(machines, "query_cloud", lambda engine, question: question())
-    monkeypatch.setattr(machines, "PulumiStack", run.stacks)
-    monkeypatch.setattr("sloth.pulumi.stack_task.build_stack_program", Declared)
+    monkeypatch.setattr(manage_cloud_machines, "query_cloud", lambda engine, question: question())
+    monkeypatch.setattr(manage_cloud_machines, "PulumiStack", run.stacks)
+    monkeypatch.setattr("sloth.pulumi.stack_with_plan.build_stack_program", Declared)
     monkeypatch.setattr(run.stop, "wait", lambda seconds: None)
     return run
 
@@ -228,7 +228,7 @@ def test_a_list_that_lags_behind_is_asked_again(run):
 
 
 def test_a_server_that_is_never_listed_is_told(run, monkeypatch):
-    monkeypatch.setattr(machines, "_LISTING_TIMEOUT", 6.0)
+    monkeypatch.setattr(manage_cloud_machines, "_LISTING_TIMEOUT", 6.0)
     run.cloud.blind = {"work-2": 1000}
     with pytest.raises(MachinesError) as caught:
         run.up(*NODES)
@@ -292,7 +292,7 @@ def test_after_a_deletion_the_next_run_only_compares(run):
 
 
 def test_many_stacks_the_first_is_first_and_emptied_ones_are_emptied(run, monkeypatch):
-    monkeypatch.setattr(stack_layout, "STACK_SIZE", 2)
+    monkeypatch.setattr(assign_servers_to_stacks, "STACK_SIZE", 2)
     run.spec = replace(run.spec, pools=(run.spec.pools[0], pool("work", 4)))
     names = ("control-1", "work-1", "work-2", "work-3", "work-4")
     run.up(*names)
@@ -360,7 +360,7 @@ def test_what_the_cloud_does_not_delete_stays_and_is_told(run):
 
 
 def test_stacks_with_servers_go_before_the_one_with_the_network(run, monkeypatch):
-    monkeypatch.setattr(stack_layout, "STACK_SIZE", 1)
+    monkeypatch.setattr(assign_servers_to_stacks, "STACK_SIZE", 1)
     run.up(*NODES)
     run.machines().destroy()
     assert [name for word, name in run.stacks.order if word == "destroy"][-1] == "toy"

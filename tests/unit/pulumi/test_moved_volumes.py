@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.api import Found
-from sloth.pulumi.unlisted_resources import find_moved_volumes
+from sloth.pulumi.find_resources_only_in_state import find_moved_volumes
 
 OURS, THEIRS = 1, 2
 

@@ -7,7 +7,7 @@ from dataclasses import fields, replace
 
 import pytest
 
-from sloth.model.cloud import CloudPlan, ServerPlan, Volume
+from sloth.model.cloud_plugin_types import CloudPlan, ServerPlan, Volume
 from sloth.model.secret import Secret
 from sloth.model.spec import OpenPort
 from sloth.pulumi import success_marker

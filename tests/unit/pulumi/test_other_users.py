@@ -14,7 +14,7 @@ import pytest
 
 from sloth.errors import MachinesError
 from sloth.model.secret import Secret
-from sloth.pulumi import loopback_auth, plugin_proxy
+from sloth.pulumi import loopback_auth, prepare_plugin_proxy
 from sloth.pulumi.command import Command
 from sloth.pulumi.grpc_unix_sockets import substitute_socket_addresses, use_private_unix_sockets
 from sloth.pulumi.stack import PulumiStack
@@ -42,8 +42,8 @@ def start_front(answer):
     handlers = {"GetPluginInfo": grpc.unary_unary_rpc_method_handler(answer)}
     plugin = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler("pulumirpc.ResourceProvider", handlers)])
     variables = {
-        plugin_proxy.CLOUD: "vultr",
-        plugin_proxy.ATTACHED: f"{plugin_proxy.BEHIND}:{plugin.add_insecure_port('127.0.0.1:0')}",
+        prepare_plugin_proxy.CLOUD: "vultr",
+        prepare_plugin_proxy.ATTACHED: f"{prepare_plugin_proxy.BEHIND}:{plugin.add_insecure_port('127.0.0.1:0')}",
     }
     plugin.start()
     command = [sys.executable, "-m", "sloth.pulumi.front_server"]

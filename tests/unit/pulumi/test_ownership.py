@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.cluster import down_action
+from sloth.cluster import delete_cluster
 from sloth.cluster.controller_resources import CloudResources, Disk, find_cloud_resources
-from sloth.cluster.down_accounts import Accounts
+from sloth.cluster.down_deletion_scope import Accounts
 from sloth.errors import MachinesError, StateError
-from sloth.model.cloud import ID_TAG, Found
-from sloth.model.managed import Seen, SeenCluster
-from sloth.model.record import Record
+from sloth.model.cloud_plugin_types import ID_TAG, Found
+from sloth.model.managed_cluster_types import Seen, SeenCluster
+from sloth.model.saved_cluster_state import Record
 from sloth.pulumi import managed_cluster
 from sloth.pulumi.error_translation import is_missing_resource_error
 from tests.unit.phases import orders
@@ -21,7 +21,7 @@ from tests.unit.pulumi import test_machines
 from tests.unit.pulumi.engine import SERVER, Some
 from tests.unit.pulumi.test_machines import NODES, VOLUME
 
-COVERS = ("sloth/cluster/controller_resources.py", "sloth/cluster/down_accounts.py")
+COVERS = ("sloth/cluster/controller_resources.py", "sloth/cluster/down_deletion_scope.py")
 
 run = test_machines.run
 
@@ -50,7 +50,7 @@ def test_without_the_record_nothing_is_entered_built_upon_or_deleted(run):
             act()
         assert caught.value.code == "cloud/exists"
     with pytest.raises(StateError) as caught:
-        down_action._find_node_resources(run, [run.cloud], Accounts([(run.cloud, machines)]), force=False)
+        delete_cluster._find_node_resources(run, [run.cloud], Accounts([(run.cloud, machines)]), force=False)
     assert caught.value.code == "down/no-record"
     machines.destroy()
     assert run.world.ids == before
@@ -189,5 +189,5 @@ def test_a_failed_down_does_not_advise_up():
         raise MachinesError("cloud/failed", "deletion failed", hint="sloth up")
 
     with pytest.raises(MachinesError) as caught:
-        down_action._run_deletion(Some(run=fail, cluster=lambda **_: orders.cluster()), [], ())
+        delete_cluster._run_deletion(Some(run=fail, cluster=lambda **_: orders.cluster()), [], ())
     assert caught.value.hint == "sloth down"

@@ -7,7 +7,7 @@ import pytest
 from sloth.errors import MachinesError
 from sloth.model.cloud_drift import DriftRules
 from sloth.pulumi.apply_stack import _finish_updates
-from sloth.pulumi.events import Change, Report
+from sloth.pulumi.translate_progress_events import Change, Report
 
 FIREWALL = "gcp:compute/firewall:Firewall"
 

@@ -9,13 +9,13 @@ from sloth.model.lost_node_hints import REPLACING_DELETES
 from sloth.pulumi import apply_stack as module
 from sloth.pulumi import success_marker
 from sloth.pulumi.apply_stack import Task, apply_stack_plan, find_owner_node, preview_changes
-from sloth.pulumi.events import UNKNOWN
+from sloth.pulumi.translate_progress_events import UNKNOWN
 from tests.unit.pulumi.engine import CLOUD, NETWORK, SERVER, Cut, Declared, Stack, World, plan
 
 
 @pytest.fixture(autouse=True)
 def declared(monkeypatch):
-    monkeypatch.setattr("sloth.pulumi.stack_task.build_stack_program", Declared)
+    monkeypatch.setattr("sloth.pulumi.stack_with_plan.build_stack_program", Declared)
 
 
 @pytest.fixture

@@ -8,9 +8,9 @@ import threading
 
 import pytest
 
-from sloth.engine.stop import Stop
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.errors import Interrupted, MachinesError, StateError
-from sloth.pulumi.supervise import ActivityTimer, run_supervised
+from sloth.pulumi.supervise_parallel_stacks import ActivityTimer, run_supervised
 
 
 class Told:

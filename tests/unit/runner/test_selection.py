@@ -25,9 +25,9 @@ COVERS = (
 @pytest.mark.parametrize(
     ("file", "first"),
     [
-        ("sloth/runtime/state_sync/node_guard.py", "tests/cli/test_two_computers.py"),
+        ("sloth/runtime/state_sync/compare_and_update_replicas.py", "tests/cli/test_two_computers.py"),
         ("sloth/phases/volumes/migration/migrate.py", "tests/search/volumes/test_hand_over.py"),
-        ("sloth/mesh/wireguard.py", "tests/unit/mesh/test_wireguard.py"),
+        ("sloth/mesh/render_wireguard_config.py", "tests/unit/mesh/test_wireguard.py"),
         ("sloth/etcd/new/module.py", "tests/unit/etcd/"),
         ("tests/cli/test_init.py", "tests/cli/test_init.py"),
         ("tests/degraded_cluster/rows.py", "tests/degraded_cluster/"),
@@ -38,7 +38,7 @@ def test_the_closest_test_comes_first(file, first):
 
 
 def test_the_best_test_of_each_file_comes_before_all_others_and_none_twice():
-    files = ["sloth/mesh/wireguard.py", "sloth/mesh/routes.py", "sloth/etcd/members.py"]
+    files = ["sloth/mesh/render_wireguard_config.py", "sloth/mesh/routes.py", "sloth/etcd/parse_member_list.py"]
     tests = quick.tests_of(files)
     assert tests[:3] == [quick.tests_of([file])[0] for file in files]
     assert len(tests) == len(set(tests))
@@ -50,7 +50,7 @@ def test_a_helper_selects_its_users_in_other_folders():
 
 
 def test_tests_with_the_api_server_are_selected_only_if_it_is_cached():
-    file, test = "sloth/manifests/plan_secrets.py", "tests/kube/addons/test_planned_secrets.py"
+    file, test = "sloth/manifests/plan_with_unreadable_secrets.py", "tests/kube/addons/test_planned_secrets.py"
     assert (test in quick.tests_of([file]), quick.tests_of([file], with_server=True)[0]) == (False, test)
 
 
@@ -78,11 +78,14 @@ def test_nothing_is_guessed_from_a_name():
     [
         ("LICENSE", "no quick test covers it"),
         ("tests/ssh/test_sudo.py", "no quick test covers it; make test SUITES=ssh"),
-        ("sloth/runtime/state_sync/managed_guard.py", "its closest tests need real parts; make test SUITES=managed/flows"),
+        (
+            "sloth/runtime/state_sync/managed_cluster_guard.py",
+            "its closest tests need real parts; make test SUITES=managed/flows",
+        ),
     ],
 )
 def test_quick_ends_with_what_it_does_not_cover(file, gap, capsys):
-    assert quick.main(["--list", file, "sloth/runtime/state_sync/node_guard.py"]) == 0
+    assert quick.main(["--list", file, "sloth/runtime/state_sync/compare_and_update_replicas.py"]) == 0
     assert capsys.readouterr().out.endswith(f".py\n{file}: {gap}\n")
 
 
@@ -178,7 +181,7 @@ def test_without_a_base_changes_go_back_to_the_release_before_the_newest_commit(
 
 
 def test_further_tests_are_outside_the_gate_and_begin_with_the_newest_commit(branch):
-    commit(branch, "sloth/operations/backup/former_nodes.py")
+    commit(branch, "sloth/operations/backup/forget_lost_nodes_on_restore.py")
     commit(branch, "sloth/operations/maintenance/new.py")
     newest = [file.name for file in further.list_files(branch, "HEAD~")]
     assert "tests/degraded_cluster/test_maintain.py" in newest
@@ -187,7 +190,7 @@ def test_further_tests_are_outside_the_gate_and_begin_with_the_newest_commit(bra
 
 
 def test_after_a_slow_gate_further_tests_are_only_named(branch, monkeypatch, performed, capsys):
-    commit(branch, "sloth/operations/backup/former_nodes.py")
+    commit(branch, "sloth/operations/backup/forget_lost_nodes_on_restore.py")
     monkeypatch.setenv("CI", "true")
     monkeypatch.setenv(further.DEADLINE, str(time.time()))
     assert run.main(["further"]) == 0

@@ -7,12 +7,12 @@ import pytest
 from sloth.errors import UsageError
 from sloth.kube.audit.reading import entries
 from sloth.kube.connection import Impersonation
-from sloth.model.options import Options
-from sloth.runtime.clusters import Fleet, Selection
+from sloth.model.common_command_options import Options
+from sloth.runtime.list_and_connect_clusters import Fleet, Selection
 from sloth.testing.kube import FakeKube
 from tests.kube.world import kubeconfig
 
-COVERS = ("sloth/runtime/clusters.py",)
+COVERS = ("sloth/runtime/list_and_connect_clusters.py",)
 
 
 @pytest.fixture

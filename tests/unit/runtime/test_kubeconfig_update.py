@@ -5,16 +5,16 @@ import os
 import pytest
 import yaml
 
-from sloth.files.paths import cluster_dir
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.files.data_and_cache_directories import cluster_dir
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.runtime.kubeconfig_remove import remember_merged_file
-from sloth.runtime.kubeconfig_update import track_api_address, update_kubeconfigs
-from sloth.runtime.spec import data_root
+from sloth.runtime.load_spec_and_state import data_root
+from sloth.runtime.update_kubeconfig_address import track_api_address, update_kubeconfigs
 from tests.unit.runtime.test_kubeconfig_merge import config
 
-COVERS = ("sloth/runtime/kubeconfig_update.py", "sloth/runtime/kubeconfig_remove.py")
+COVERS = ("sloth/runtime/update_kubeconfig_address.py", "sloth/runtime/kubeconfig_remove.py")
 
 OLD, NEW = "https://192.0.2.1:6443", "https://192.0.2.2:6443"
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.runtime.logs import LOGS_KEPT, find_recent_logs, rotate_logs
+from sloth.runtime.rotate_run_logs import LOGS_KEPT, find_recent_logs, rotate_logs
 
-COVERS = ("sloth/runtime/logs.py",)
+COVERS = ("sloth/runtime/rotate_run_logs.py",)
 
 
 def write_log(root, verb, number, *, changes):

@@ -7,9 +7,9 @@ import pytest
 
 from sloth.config.load import load
 from sloth.errors import ConfigError
-from sloth.runtime.git_files import refuse_new_references
+from sloth.runtime.read_commit_files import refuse_new_references
 
-COVERS = ("sloth/runtime/git_files.py",)
+COVERS = ("sloth/runtime/read_commit_files.py",)
 
 
 def read(host=None, pool=None, spec=None):

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from sloth.files.os_errors import convert_os_error
-from sloth.runtime.error_report import as_failure
-from sloth.terminal.line_views import LogFile
+from sloth.files.convert_os_errors import convert_os_error
+from sloth.runtime.show_errors import as_failure
+from sloth.terminal.plain_json_and_log_output import LogFile
 
-COVERS = ("sloth/files/os_errors.py", "sloth/runtime/error_report.py")
+COVERS = ("sloth/files/convert_os_errors.py", "sloth/runtime/show_errors.py")
 
 
 def refused(number, path=None):

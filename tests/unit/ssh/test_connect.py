@@ -14,11 +14,11 @@ from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.secret import Secret
 from sloth.ssh import connect as ssh_connect
-from sloth.ssh import errors as ssh_words
-from sloth.ssh import transport as ssh_wire
+from sloth.ssh import failures_to_errors as ssh_words
+from sloth.ssh import tuned_paramiko_transport as ssh_wire
 from sloth.ssh.connect import Connector, ConnectTimeouts
 from sloth.ssh.keys import KeyPair, fingerprint, generate_key_pair
-from sloth.ssh.refused_logins import RefusedLogins
+from sloth.ssh.remember_refused_logins import RefusedLogins
 from tests.unit.ssh.ssh_server import Server, host_key, line
 
 SHORT = ConnectTimeouts(total=1.5, auth=1.5, dial=1.0, banner=1.0)
@@ -285,7 +285,7 @@ def test_a_defect_is_not_dressed_up_as_a_network_failure(server, monkeypatch) ->
 
 
 def test_no_algorithm_in_common(serve, monkeypatch) -> None:
-    from sloth.ssh.transport import SshConnection
+    from sloth.ssh.tuned_paramiko_transport import SshConnection
 
     monkeypatch.setattr(SshConnection, "_preferred_ciphers", ("3des-cbc",))
     monkeypatch.setattr(Server, "_serve", no_old_ciphers(Server._serve))

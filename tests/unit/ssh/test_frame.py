@@ -10,11 +10,11 @@ from contextlib import ExitStack, closing
 import pytest
 
 from sloth.errors import ConnectError, StepError
-from sloth.model.step import Ask, Upload
-from sloth.ssh import channel
+from sloth.model.node_step_types import Ask, Upload
+from sloth.ssh import run_script_over_channel
 from sloth.ssh.download import SavedOutput, download_file, save_output
 from sloth.ssh.script_framing import Frame, Outcome
-from sloth.ssh.session import SshTransport
+from sloth.ssh.step_batch_session import SshTransport
 from tests.unit.ssh.ssh_server import Server
 
 DATA = random.Random(1).randbytes(300_000)
@@ -83,7 +83,7 @@ def test_data_goes_there_and_back_unchanged(serve, tmp_path, login, shell):
     ],
 )
 def test_a_stream_that_is_cut_or_changed_leaves_no_file(serve, tmp_path, monkeypatch, around, code):
-    monkeypatch.setattr(channel, "_MAX_NOISE", 100_000)
+    monkeypatch.setattr(run_script_over_channel, "_MAX_NOISE", 100_000)
     with pytest.raises((ConnectError, StepError)) as caught:
         save_output(serve(around).login(), "seq 1000", "copy", tmp_path / "back")
     assert caught.value.code == code
@@ -91,7 +91,7 @@ def test_a_stream_that_is_cut_or_changed_leaves_no_file(serve, tmp_path, monkeyp
 
 
 def test_a_program_in_the_background_neither_spoils_nor_holds_a_batch(serve, tmp_path, monkeypatch):
-    monkeypatch.setattr(channel, "_TICK", 0.05)
+    monkeypatch.setattr(run_script_over_channel, "_TICK", 0.05)
     wait = "until [ -e {} ]; do sleep 0.05; done".format
     host = serve(f"({wait('begun')}; printf mail; touch said; {wait('done')}) & @")
     try:

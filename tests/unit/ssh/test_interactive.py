@@ -12,8 +12,8 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.ssh.connect import ConnectTimeouts
-from sloth.ssh.interactive import Streams
-from sloth.ssh.session import interactive
+from sloth.ssh.interactive_shell import Streams
+from sloth.ssh.step_batch_session import interactive
 from tests.unit.ssh.ssh_server import Server
 
 SHORT = ConnectTimeouts(total=2.0, auth=1.0, dial=1.0, banner=2.0)

@@ -10,12 +10,12 @@ import pytest
 
 from sloth.errors import ConnectError, SlothError
 from sloth.model.node import Login
-from sloth.model.step import Ask
-from sloth.phases.connect import Connect
-from sloth.ssh import channel
+from sloth.model.node_step_types import Ask
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.ssh import run_script_over_channel
 from sloth.ssh.connect import ConnectTimeouts
-from sloth.ssh.errors import classify_failure
-from sloth.ssh.session import SshTransport
+from sloth.ssh.failures_to_errors import classify_failure
+from sloth.ssh.step_batch_session import SshTransport
 from sloth.ssh.unreachable import UnreachableNodes
 from tests.unit.phases.driving import cluster, node
 from tests.unit.ssh.ssh_server import Server
@@ -54,9 +54,9 @@ def test_a_node_that_hangs_after_the_login_is_asked_once(tmp_path, monkeypatch):
 
     def hang(*_):
         asked.append(1)
-        raise channel.Overdue
+        raise run_script_over_channel.Overdue
 
-    monkeypatch.setattr(channel._ChannelCommand, "run", hang)
+    monkeypatch.setattr(run_script_over_channel._ChannelCommand, "run", hang)
     transport = SshTransport()
     with closing(Server(tmp_path)) as server:
         login = replace(server.login(), waits_once=True)

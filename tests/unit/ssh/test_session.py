@@ -12,13 +12,13 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import ConnectError, StepError
+from sloth.model.node_step_types import Ask, Do, Put, Upload, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Upload, Wait
-from sloth.runtime.counting_transport import CountingTransport
-from sloth.ssh import channel
-from sloth.ssh import session as ssh
+from sloth.runtime.count_round_trips import CountingTransport
+from sloth.ssh import run_script_over_channel
+from sloth.ssh import step_batch_session as ssh
 from sloth.ssh.connect import ConnectTimeouts
-from sloth.ssh.session import SshTransport
+from sloth.ssh.step_batch_session import SshTransport
 from tests.unit.ssh.ssh_server import Server
 
 SHORT = ConnectTimeouts(total=2.0, auth=1.0, dial=1.0, banner=2.0)
@@ -216,9 +216,9 @@ def test_a_shell_that_is_killed_is_a_lost_connection_naming_the_step(session, mo
 
 
 def test_a_peer_that_goes_deaf_is_noticed(server, session, tmp_path, monkeypatch) -> None:
-    monkeypatch.setattr(channel, "_PROBE_AFTER", 0.2)
-    monkeypatch.setattr(channel, "_PEER_DEAD_AFTER", 1.0)
-    monkeypatch.setattr(channel, "_TICK", 0.1)
+    monkeypatch.setattr(run_script_over_channel, "_PROBE_AFTER", 0.2)
+    monkeypatch.setattr(run_script_over_channel, "_PEER_DEAD_AFTER", 1.0)
+    monkeypatch.setattr(run_script_over_channel, "_TICK", 0.1)
     # Alive and silent for longer than that: the probes are answered, so it goes on.
     assert session.run([Ask(title="quiet", run="sleep 2; echo done")])[0].out == "done"
     finish = in_background(lambda: session.run([Do(title="silence", run=f"touch {tmp_path}/begun; sleep 4")]))

@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.model.step import Ask, Do
-from sloth.ssh import shared_logins
-from sloth.ssh.session import SshTransport
-from sloth.ssh.shared_logins import sharing_logins
+from sloth.model.node_step_types import Ask, Do
+from sloth.ssh import share_connections
+from sloth.ssh.share_connections import sharing_logins
+from sloth.ssh.step_batch_session import SshTransport
 from tests.unit.ssh.ssh_server import Server, host_key, line
 from tests.unit.ssh.test_session import SHORT, in_background, wait_for
 
@@ -50,7 +50,7 @@ def test_login_is_proven_again_after_a_change_a_boot_or_a_silence(server, login,
     assert server.connections == 2
     run(replace(login, waits_once=False))
     assert server.connections == 3
-    monkeypatch.setattr(shared_logins, "_MAX_IDLE_SECONDS", 0.0)
+    monkeypatch.setattr(share_connections, "_MAX_IDLE_SECONDS", 0.0)
     run(login)
     assert server.connections == 4
 

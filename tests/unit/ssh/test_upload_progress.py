@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.contracts.transport import upload_observer
-from sloth.model.step import Do, Upload
-from sloth.ssh.session import SshTransport
+from sloth.model.node_step_types import Do, Upload
+from sloth.ssh.step_batch_session import SshTransport
 from tests.unit.ssh.ssh_server import Server
 
 SIZES = (700_000, 500_000, 300_000)

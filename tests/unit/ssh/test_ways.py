@@ -9,16 +9,16 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.contracts.api import ApiEndpoint
+from sloth.contracts.kubernetes_api_protocol import ApiEndpoint
 from sloth.errors import ConnectError
-from sloth.model.step import Ask
-from sloth.ssh import connect, relays
+from sloth.model.node_step_types import Ask
+from sloth.ssh import connect, relay_through_nodes
 from sloth.ssh.api_tunnel import SshRoute
 from sloth.ssh.connect import Connector, ConnectTimeouts
 from sloth.ssh.download import download_file
 from sloth.ssh.keys import generate_key_pair
 from sloth.ssh.route_race import Race
-from sloth.ssh.session import SshTransport
+from sloth.ssh.step_batch_session import SshTransport
 from tests.unit.ssh.ssh_server import Server, host_key, line
 
 SHORT = ConnectTimeouts(total=0.5, auth=0.5, dial=5.0, banner=20.0)
@@ -32,7 +32,7 @@ def serve(tmp_path, monkeypatch):
         # Stands for port 22, at which this machine may have an sshd of its own.
         closed = stack.enter_context(socket.socket())
         closed.bind(("127.0.0.1", 0))
-        monkeypatch.setattr(relays, "_SSHD_PORT", closed.getsockname()[1])
+        monkeypatch.setattr(relay_through_nodes, "_SSHD_PORT", closed.getsockname()[1])
         yield lambda **options: stack.enter_context(contextlib.closing(Server(tmp_path, **options)))
 
 
@@ -95,7 +95,7 @@ def test_relay_without_socat_forwards_the_connection(serve, tmp_path):
 
 def test_stranger_at_the_address_is_no_alarm_and_gets_no_login(serve, monkeypatch):
     host, stranger, relay = serve(), serve(), serve()
-    monkeypatch.setattr(relays, "_SSHD_PORT", host.port)
+    monkeypatch.setattr(relay_through_nodes, "_SSHD_PORT", host.port)
     assert find_relay(through(host, relay, address="127.0.0.1", port=stranger.port)) == "relay-1"
     assert stranger.connections and not stranger.logins
 

@@ -11,14 +11,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sloth.model.node import Lease
-from sloth.model.record import NodeRecord, Record
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.model.secret import Secret
-from sloth.state import crypt
-from sloth.state.crypt import Unsealable, WrongPassphrase, parse_sealed, seal, unseal
+from sloth.state import aes_gcm_file_format
+from sloth.state.aes_gcm_file_format import Unsealable, WrongPassphrase, parse_sealed, seal, unseal
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.record_json import NewerRecord, dump_record, parse_record
 
-COVERS = ("sloth/model/record.py",)
+COVERS = ("sloth/model/saved_cluster_state.py",)
 
 KEY = Secret(KEY_PREFIX + "k" * 43)
 ABOUT = {"schema": 1, "cluster": "demo", "revision": 3}
@@ -125,7 +125,9 @@ def test_a_forger_who_mends_the_digest_is_caught_by_the_seal() -> None:
     """The digest is no protection, only the tag is: a header that says another cluster does not open."""
     sealed = parse_sealed(BLOB)
     header = {**sealed.header, "cluster": "other"}
-    forged = crypt._encode_header({**header, "digest": crypt._digest(header, sealed.body)}) + sealed.body
+    forged = (
+        aes_gcm_file_format._encode_header({**header, "digest": aes_gcm_file_format._digest(header, sealed.body)}) + sealed.body
+    )
     with pytest.raises(Unsealable, match="authentication tag is wrong"):
         unseal(parse_sealed(forged), KEY)
 
@@ -167,15 +169,15 @@ def test_a_generated_key_is_not_stretched(monkeypatch: pytest.MonkeyPatch) -> No
 def test_records_of_before_the_digest_open() -> None:
     """Header without `digest` and `cost`, as first written."""
     word = Secret("an older passphrase")
-    key, check = crypt._derive_key(word.reveal().encode(), "scrypt", b"s" * 16, 1 << 15)
+    key, check = aes_gcm_file_format._derive_key(word.reveal().encode(), "scrypt", b"s" * 16, 1 << 15)
     header = {
-        "magic": crypt.MAGIC,
+        "magic": aes_gcm_file_format.MAGIC,
         **ABOUT,
         "kdf": "scrypt",
-        "salt": crypt._to_base64(b"s" * 16),
-        "nonce": crypt._to_base64(b"n" * 12),
+        "salt": aes_gcm_file_format._to_base64(b"s" * 16),
+        "nonce": aes_gcm_file_format._to_base64(b"n" * 12),
     }
-    line = crypt._encode_header({**header, "check": crypt._to_base64(check)})
+    line = aes_gcm_file_format._encode_header({**header, "check": aes_gcm_file_format._to_base64(check)})
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     sealed = parse_sealed(line + AESGCM(key).encrypt(b"n" * 12, b"plain", line))
@@ -190,7 +192,7 @@ def test_records_of_before_the_digest_open() -> None:
 def test_a_header_that_asks_for_something_mad_is_refused(field: dict[str, Any]) -> None:
     header = {**parse_sealed(BLOB).header, **field}
     body = parse_sealed(BLOB).body
-    blob = crypt._encode_header({**header, "digest": crypt._digest(header, body)}) + body
+    blob = aes_gcm_file_format._encode_header({**header, "digest": aes_gcm_file_format._digest(header, body)}) + body
     with pytest.raises(Unsealable, match="authentication tag is wrong"):
         unseal(parse_sealed(blob), KEY)
 

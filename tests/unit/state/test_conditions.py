@@ -2,16 +2,16 @@
 
 import pytest
 
-from sloth.backup.bucket_protection import EXPLAIN, enable_versioning, list_upload_key_risks
+from sloth.backup.check_bucket_delete_protection import EXPLAIN, enable_versioning, list_upload_key_risks
 from sloth.backup.storage import open_location
 from sloth.errors import StateError, UsageError
 from sloth.model.spec import BackupSpec
-from sloth.object_store.store import connect
-from sloth.object_store.url import parse_url
-from sloth.state.object_lock import ObjectLock
+from sloth.object_store.compare_and_swap_store import connect
+from sloth.object_store.parse_state_url import parse_url
+from sloth.state.bucket_lock import ObjectLock
 from tests.unit.state.aws_server import BUCKET
 
-COVERS = ("sloth/backup/bucket_protection.py",)
+COVERS = ("sloth/backup/check_bucket_delete_protection.py",)
 
 
 @pytest.fixture

@@ -11,18 +11,18 @@ import pytest
 from obstore.store import MemoryStore
 
 from sloth.errors import StateError
-from sloth.model.record import SCHEMA, Record
+from sloth.model.saved_cluster_state import SCHEMA, Record
 from sloth.model.secret import Secret
-from sloth.object_store.store import ObjectStore, connect
-from sloth.object_store.url import StateUrl, parse_url
-from sloth.state import lock_owner, object_lock, record_store
+from sloth.object_store.compare_and_swap_store import ObjectStore, connect
+from sloth.object_store.parse_state_url import StateUrl, parse_url
+from sloth.state import bucket_lock, lock_owner, store_base_class
+from sloth.state.aes_gcm_file_format import seal
 from sloth.state.bucket_store import StateObject, list_bucket_clusters
-from sloth.state.crypt import seal
 from sloth.state.file_store import StateFile, list_clusters
 from sloth.state.lock_owner import make_current_owner, parse_owner
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.record_json import dump_record
-from sloth.state.record_store import RecordStore
+from sloth.state.store_base_class import RecordStore
 from tests.unit.state import gcs_server
 from tests.unit.state.aws_server import BUCKET, AwsServer
 
@@ -399,5 +399,5 @@ def test_a_bucket_of_gcs_that_is_not_there_is_named(gcs: str) -> None:
 
 
 def test_store_and_lock_agree_on_their_figures() -> None:
-    assert object_lock.HEARTBEAT * 3 < lock_owner.EXPIRY  # two lost heartbeats do not lose a lock
-    assert record_store.KEPT_REVISIONS == 10
+    assert bucket_lock.HEARTBEAT * 3 < lock_owner.EXPIRY  # two lost heartbeats do not lose a lock
+    assert store_base_class.KEPT_REVISIONS == 10

@@ -11,9 +11,9 @@ import pytest
 
 from sloth.errors import StateError
 from sloth.install_hints import suggest_extra_install
-from sloth.object_store.google_login import load_google_credentials
-from sloth.object_store.store import ObjectStore, connect
-from sloth.object_store.url import parse_url
+from sloth.object_store.compare_and_swap_store import ObjectStore, connect
+from sloth.object_store.google_workload_identity import load_google_credentials
+from sloth.object_store.parse_state_url import parse_url
 from tests.unit.artifacts.web import Web, reply, running
 from tests.unit.state import gcs_server
 

@@ -17,11 +17,11 @@ import pytest
 from obstore.store import MemoryStore
 
 from sloth.errors import StateError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.object_store.store import Conflict, ObjectStore, connect
-from sloth.object_store.url import StateUrl, parse_url
-from sloth.state import lock_owner, object_lock
+from sloth.object_store.compare_and_swap_store import Conflict, ObjectStore, connect
+from sloth.object_store.parse_state_url import StateUrl, parse_url
+from sloth.state import bucket_lock, lock_owner
 from sloth.state.bucket_store import StateObject
 from sloth.state.lock_owner import make_current_owner, parse_owner
 from sloth.state.passphrase import KEY_PREFIX
@@ -106,7 +106,7 @@ def test_what_a_rule_of_the_bucket_has_archived_is_no_matter_of_credentials(aws:
 
 
 def test_a_store_that_is_away_is_named(aws: AwsServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("sloth.object_store.client._RETRIES", 0)
+    monkeypatch.setattr("sloth.object_store.create_obstore_client._RETRIES", 0)
     away = connect(parse_url(f"s3://{BUCKET}?endpoint=http://127.0.0.1:1"))
     state = StateObject(away, "demo", lambda: KEY, tmp_path)
     error = refused("state/unreachable", state.load)
@@ -190,7 +190,7 @@ def beats(state: StateObject, times: int) -> None:
 def test_the_heartbeat_renews_the_lock_through_lost_answers_and_errors(
     aws: AwsServer, state: StateObject, store: ObjectStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(object_lock, "HEARTBEAT", 0.02)
+    monkeypatch.setattr(bucket_lock, "HEARTBEAT", 0.02)
     state.lock("up")
     first = store.get("clusters/demo/lock")
     beats(state, 2)
@@ -209,7 +209,7 @@ def test_the_heartbeat_renews_the_lock_through_lost_answers_and_errors(
 def test_a_heartbeat_does_not_take_back_what_was_taken(
     state: StateObject, store: ObjectStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(object_lock, "HEARTBEAT", 0.02)
+    monkeypatch.setattr(bucket_lock, "HEARTBEAT", 0.02)
     state.lock("up")
     store.overwrite("clusters/demo/lock", replace(make_current_owner("down"), host="far", place="p").as_json())
     beating = state._own_lock._beating
@@ -333,11 +333,11 @@ SAVER = """
 import sys
 from dataclasses import replace
 from pathlib import Path
-from sloth.object_store.store import connect
-from sloth.object_store.url import parse_url
+from sloth.object_store.compare_and_swap_store import connect
+from sloth.object_store.parse_state_url import parse_url
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.bucket_store import StateObject
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 state = StateObject(connect(parse_url(sys.argv[1])), "demo", lambda: Secret(KEY_PREFIX + "k" * 43), Path(sys.argv[2]))
 sys.stdin.readline()

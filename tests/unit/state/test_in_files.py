@@ -18,18 +18,18 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from sloth.contracts.state import State
+from sloth.contracts.state_backend_protocols import State
 from sloth.errors import StateError
 from sloth.files import atomic_write
-from sloth.model.record import SCHEMA, Record
+from sloth.model.saved_cluster_state import SCHEMA, Record
 from sloth.model.secret import Secret
 from sloth.state import file_store as state_file
-from sloth.state.crypt import parse_sealed, seal
+from sloth.state.aes_gcm_file_format import parse_sealed, seal
 from sloth.state.file_store import StateFile, list_clusters
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.record_json import dump_record
 
-COVERS = ("sloth/files/atomic_write.py", "sloth/contracts/state.py")
+COVERS = ("sloth/files/atomic_write.py", "sloth/contracts/state_backend_protocols.py")
 
 KEY = Secret(KEY_PREFIX + "k" * 43)
 
@@ -249,7 +249,7 @@ from pathlib import Path
 from sloth.state.passphrase import KEY_PREFIX
 from sloth.state.file_store import StateFile
 from sloth.errors import StateError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 root = Path(sys.argv[1])
 subprocess.run(["mount", "-t", "tmpfs", "-o", "size=128k", "tmpfs", str(root)], check=True)

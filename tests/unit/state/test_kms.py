@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import CredentialsError, SlothError, StateError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.state.crypt import parse_sealed
+from sloth.state.aes_gcm_file_format import parse_sealed
 from sloth.state.file_store import StateFile
 from sloth.state.kms_aws import AwsKms
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.secrets_provider import select_state_key
+from sloth.state.select_encryption_key import select_state_key
 from tests.unit.state.aws_server import AwsServer
 
 PASSPHRASE = KEY_PREFIX + "p" * 43

@@ -21,7 +21,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import StateError
 from sloth.files.atomic_write import hold_flock
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
 from sloth.state import lock_file, lock_owner
 from sloth.state.file_store import StateFile

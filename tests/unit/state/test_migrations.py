@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.backup.lineage import get_recorded_lineage
 from sloth.backup.state_entries import with_next_revision
+from sloth.backup.track_restore_lineage import get_recorded_lineage
 from sloth.model.pending_change import PendingChange
-from sloth.model.record import FIRST_SCHEMA, SCHEMA, NodeRecord, Record
+from sloth.model.saved_cluster_state import FIRST_SCHEMA, SCHEMA, NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.state.export_file import Export, dump_export, parse_export
 from sloth.state.migrations import ALWAYS_WRITTEN, ALWAYS_WRITTEN_FOR_NODES

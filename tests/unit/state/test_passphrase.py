@@ -17,7 +17,7 @@ from keyring.errors import KeyringLocked
 
 from sloth.errors import CredentialsError, StateError
 from sloth.model.secret import Secret
-from sloth.state import crypt
+from sloth.state import aes_gcm_file_format
 from sloth.state.passphrase import KEY_PREFIX, passphrase
 
 NAMES = ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING")
@@ -117,17 +117,17 @@ BEFORE = [
 
 @pytest.mark.parametrize("reading", BEFORE)
 def test_what_was_sealed_with_an_earlier_reading_opens(monkeypatch: pytest.MonkeyPatch, reading: bytes) -> None:
-    monkeypatch.setattr(crypt, "_SCRYPT_COST", 2)
+    monkeypatch.setattr(aes_gcm_file_format, "_SCRYPT_COST", 2)
     with monkeypatch.context() as before:
-        before.setattr(crypt, "list_passphrase_encodings", lambda _: [reading])
-        blob = crypt.seal(b"text", Secret("as it was read then"), {})
-    assert crypt.unseal(crypt.parse_sealed(blob), Secret(WORD)) == b"text"
-    with pytest.raises(crypt.WrongPassphrase):
-        crypt.unseal(crypt.parse_sealed(blob), Secret("schlussel-1"))
-    again = crypt.seal(b"text", Secret(WORD), {}, like=crypt.parse_sealed(blob))
+        before.setattr(aes_gcm_file_format, "list_passphrase_encodings", lambda _: [reading])
+        blob = aes_gcm_file_format.seal(b"text", Secret("as it was read then"), {})
+    assert aes_gcm_file_format.unseal(aes_gcm_file_format.parse_sealed(blob), Secret(WORD)) == b"text"
+    with pytest.raises(aes_gcm_file_format.WrongPassphrase):
+        aes_gcm_file_format.unseal(aes_gcm_file_format.parse_sealed(blob), Secret("schlussel-1"))
+    again = aes_gcm_file_format.seal(b"text", Secret(WORD), {}, like=aes_gcm_file_format.parse_sealed(blob))
     with monkeypatch.context() as now:
-        now.setattr(crypt, "list_passphrase_encodings", lambda _: [WORD.encode()])
-        assert crypt.unseal(crypt.parse_sealed(again), Secret(WORD)) == b"text"
+        now.setattr(aes_gcm_file_format, "list_passphrase_encodings", lambda _: [WORD.encode()])
+        assert aes_gcm_file_format.unseal(aes_gcm_file_format.parse_sealed(again), Secret(WORD)) == b"text"
 
 
 def test_the_key_file_is_made_once_for_one_user(tmp_path: Path) -> None:

@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import UsageError
-from sloth.files.folders import folder_exists, private
-from sloth.files.paths import cache_dir, cluster_dir, data_dir
+from sloth.files.data_and_cache_directories import cache_dir, cluster_dir, data_dir
+from sloth.files.directory_helpers import folder_exists, private
 
-COVERS = ("sloth/files/paths.py", "sloth/files/folders.py")
+COVERS = ("sloth/files/data_and_cache_directories.py", "sloth/files/directory_helpers.py")
 
 
 @pytest.fixture(autouse=True)

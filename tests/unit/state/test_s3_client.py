@@ -15,9 +15,9 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from sloth.errors import StateError
-from sloth.object_store import client, s3_client
-from sloth.object_store.store import connect
-from sloth.object_store.url import parse_url
+from sloth.object_store import boto3_fallback_client, create_obstore_client
+from sloth.object_store.compare_and_swap_store import connect
+from sloth.object_store.parse_state_url import parse_url
 from sloth.object_store.versioning import StoreOutage
 from tests.unit.state.aws_server import BUCKET
 
@@ -100,7 +100,7 @@ def test_boto3_asks_no_metadata_service_for_a_key_or_a_region(aws, without_key, 
 def test_anonymous_access_asks_no_metadata_service(aws, without_key, monkeypatch):
     monkeypatch.delenv("AWS_METADATA_ENDPOINT")
     monkeypatch.setenv("AWS_SKIP_SIGNATURE", "true")
-    assert client._create_boto3_session(parse_url("s3://team")).get_credentials() is None
+    assert create_obstore_client._create_boto3_session(parse_url("s3://team")).get_credentials() is None
     assert aws.requests == []
 
 
@@ -131,7 +131,7 @@ def respond(monkeypatch):
             sent.append((url, fields["Authorization"]))
             yield httpx2.Response(status, headers=headers, stream=httpx2.ByteStream(body))
 
-        monkeypatch.setattr(s3_client, "open_url", open_url)
+        monkeypatch.setattr(boto3_fallback_client, "open_url", open_url)
         return sent
 
     return respond

@@ -5,10 +5,10 @@ import json
 
 import pytest
 
-from sloth.pulumi.locks import DirectoryStorage
-from sloth.pulumi.stack_files import read_stacks, write_stacks
+from sloth.pulumi.copy_stack_state import read_stacks, write_stacks
+from sloth.pulumi.remove_stale_locks import DirectoryStorage
 
-COVERS = ("sloth/pulumi/stack_files.py",)
+COVERS = ("sloth/pulumi/copy_stack_state.py",)
 
 
 def stack(name, year):

@@ -9,9 +9,9 @@ import time
 import pytest
 
 from sloth.errors import StateError
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret
-from sloth.state import crypt
+from sloth.state import aes_gcm_file_format
 from sloth.state.file_store import StateFile
 from sloth.state.lock_file import LockFile
 from sloth.state.passphrase import passphrase
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:This process:DeprecationWarning"
 def alone(monkeypatch):
     for name in ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)  # stretching is not what is tested here
+    monkeypatch.setattr(aes_gcm_file_format, "_SCRYPT_COST", 1 << 4)  # stretching is not what is tested here
 
 
 def state(root):

@@ -13,12 +13,12 @@ import pytest
 
 from sloth.backup.storage import DirectoryLocation, open_location
 from sloth.errors import StateError
-from sloth.files.progress_timeout import run_while_writing
+from sloth.files.run_download_until_stalled import run_while_writing
 from sloth.object_store.object_version import Version
-from sloth.object_store.url import parse_url
+from sloth.object_store.parse_state_url import parse_url
 from tests.unit.state.aws_server import BUCKET
 
-COVERS = ("sloth/files/progress_timeout.py",)
+COVERS = ("sloth/files/run_download_until_stalled.py",)
 
 DATA = os.urandom(1 << 20)
 
@@ -50,8 +50,8 @@ class Line:
 @pytest.fixture
 def line(aws, monkeypatch):
     monkeypatch.setattr("sloth.object_store.transfers.RETRY_PAUSES", (0,))
-    monkeypatch.setattr("sloth.object_store.client._RETRIES", 0)  # the library's own end after 20 s of a transfer
-    monkeypatch.setattr("sloth.object_store.store._LARGEST_STREAM", 1)  # the smallest parts
+    monkeypatch.setattr("sloth.object_store.create_obstore_client._RETRIES", 0)  # the library's own end after 20 s of a transfer
+    monkeypatch.setattr("sloth.object_store.compare_and_swap_store._LARGEST_STREAM", 1)  # the smallest parts
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
         yield Line(listener, int(aws.url.rpartition(":")[2]))
@@ -113,7 +113,7 @@ def test_a_file_that_cannot_be_read_is_named_so(tmp_path):
 
 def test_a_slow_transfer_outlasts_the_limit_of_silence(line, bucket, monkeypatch):
     bucket.write("warm", b"up")
-    monkeypatch.setattr("sloth.object_store.client._READ_TIMEOUT_SECONDS", 2)
+    monkeypatch.setattr("sloth.object_store.create_obstore_client._READ_TIMEOUT_SECONDS", 2)
     monkeypatch.setattr("sloth.object_store.s3_upload._IDLE_TIMEOUT", 2)
     impatient, connections = connect_through(line), set()
 
@@ -131,7 +131,7 @@ def test_a_slow_transfer_outlasts_the_limit_of_silence(line, bucket, monkeypatch
 def test_silence_ends_a_transfer(line, bucket, monkeypatch):
     bucket.write("copy", DATA)
     monkeypatch.setattr("sloth.object_store.transfers.RETRY_PAUSES", ())
-    monkeypatch.setattr("sloth.object_store.client._READ_TIMEOUT_SECONDS", 1)
+    monkeypatch.setattr("sloth.object_store.create_obstore_client._READ_TIMEOUT_SECONDS", 1)
     monkeypatch.setattr("sloth.object_store.s3_upload._IDLE_TIMEOUT", 0.2)
     impatient, over = connect_through(line), threading.Event()
     line.fault = lambda _upwards, count: count > 200_000 and over.wait()

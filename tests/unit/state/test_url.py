@@ -12,13 +12,13 @@ from unittest.mock import patch
 import pytest
 
 from sloth.errors import MachinesError, StateError, UsageError
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from sloth.install_hints import suggest_extra_install
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import mask
-from sloth.object_store import client as object_store
-from sloth.object_store.store import connect
-from sloth.object_store.url import build_pulumi_backend, parse_url
+from sloth.object_store import create_obstore_client as object_store
+from sloth.object_store.compare_and_swap_store import connect
+from sloth.object_store.parse_state_url import build_pulumi_backend, parse_url
 from sloth.pulumi.cli_binary import find_cli
 from sloth.state.backends import list_clusters_at, open_state_store
 from sloth.state.bucket_store import StateObject
@@ -244,7 +244,7 @@ def test_no_client_is_made_that_would_ask_a_disabled_metadata_service(monkeypatc
     made = []
     # Neither library gets a client, so no request is possible.
     monkeypatch.setattr("obstore.store.S3Store", lambda bucket, **_: made.append(bucket))
-    monkeypatch.setattr("sloth.object_store.client._create_boto3_session", lambda _: None)
+    monkeypatch.setattr("sloth.object_store.create_obstore_client._create_boto3_session", lambda _: None)
     environment = patch.dict("os.environ", {"AWS_EC2_METADATA_DISABLED": "True", **variables}, clear=True)
     with environment, pytest.raises(StateError, match=f"missing: {missing}$") if missing else nullcontext():
         connect(parse_url("s3://team"))

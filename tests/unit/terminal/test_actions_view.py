@@ -5,7 +5,7 @@ import io
 import pytest
 
 from sloth.errors import ConfigError, ManyErrors, StepError
-from sloth.model.event import Event
+from sloth.model.progress_event_types import Event
 from sloth.model.secret import Secret
 from sloth.terminal.github_actions import (
     ActionsView,

@@ -6,14 +6,14 @@ import typer
 from rich.table import Table
 from typer.testing import CliRunner
 
-from sloth.model.event import Event
-from sloth.model.options import Options, Outcome
-from sloth.runtime.command import subcommand
-from sloth.runtime.terminal_user import say
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.progress_event_types import Event
+from sloth.runtime.cli_command import subcommand
+from sloth.runtime.terminal_prompts_and_progress import say
 from sloth.terminal.console import make_stderr_console, print_table
-from sloth.terminal.line_views import LogFile, PlainView
+from sloth.terminal.plain_json_and_log_output import LogFile, PlainView
 
-COVERS = ("sloth/runtime/command.py",)
+COVERS = ("sloth/runtime/cli_command.py",)
 
 TEXT = "broken\x1b[2K\x9b1Awell"
 SHOWN = "broken␛[2K�1Awell"

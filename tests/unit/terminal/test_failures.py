@@ -12,10 +12,10 @@ from rich.console import Console
 
 from sloth import errors
 from sloth.errors import ConfigError, ConnectError, ManyErrors, SlothError, StepError, UsageError
-from sloth.model.event import Event
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
+from sloth.model.progress_event_types import Event
 from sloth.model.secret import Secret
-from sloth.model.user import User
+from sloth.model.user_interaction import User
 from sloth.runtime.confirmation import confirm_deletion
 from sloth.terminal import error_panel
 from sloth.terminal.console import make_stderr_console, stdout

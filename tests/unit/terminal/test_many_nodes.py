@@ -6,16 +6,16 @@ import pytest
 from rich.console import Console
 
 from sloth.errors import ConnectError, ManyErrors
-from sloth.health.finding import warning
-from sloth.model.options import Options
-from sloth.operations.health.table import show_findings, show_problems
-from sloth.operations.upgrade.table import show_upgrade_plan
+from sloth.health.finding_constructors import warning
+from sloth.model.common_command_options import Options
+from sloth.operations.health.print_command_output import show_findings, show_problems
+from sloth.operations.upgrade.print_upgrade_plan import show_upgrade_plan
 from sloth.terminal.error_panel import render_error
-from sloth.terminal.group_similar import MANY, merge_similar_findings, merge_similar_nodes, shorten_lists
-from sloth.terminal.line_views import PlainView
+from sloth.terminal.merge_similar_node_lines import MANY, merge_similar_findings, merge_similar_nodes, shorten_lists
+from sloth.terminal.plain_json_and_log_output import PlainView
 from tests.unit.terminal.test_views import console, event, feed, rich, shown, whole_script
 
-COVERS = ("sloth/operations/upgrade/table.py",)
+COVERS = ("sloth/operations/upgrade/print_upgrade_plan.py",)
 
 NAMES = [f"work-{number}" for number in range(1, 1001)]
 

@@ -7,11 +7,11 @@ import pytest
 from rich.console import Console
 
 from sloth.cluster import plan_table
-from sloth.engine.plan_data import parse_plan
+from sloth.engine.build_and_serialize_plan import parse_plan
+from sloth.model.common_command_options import Options
 from sloth.model.cost_estimate import Bill, BillItem
-from sloth.model.options import Options
-from sloth.model.outage import Downtime, Outages
 from sloth.model.plan import MachineChange, format_change_title
+from sloth.model.predicted_outage_types import Downtime, Outages
 from sloth.model.text_formatting import format_short_list
 from sloth.model.up_plan import Background
 

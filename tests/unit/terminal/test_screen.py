@@ -16,17 +16,17 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.engine.event_bus import EventBus
 from sloth.errors import CaughtUp, ConnectError
-from sloth.model.event import Activity, Event, NodeErrorWarning
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.progress_event_types import Activity, Event, NodeErrorWarning
 from sloth.phases.find_machines import Survey
-from sloth.runtime.run_command import execute
-from sloth.runtime.terminal_user import with_terminal_user
-from sloth.ssh.proxy import ProxySocket
-from sloth.terminal.display import DISPLAY, Display
+from sloth.runtime.execute_and_print_outcome import execute
+from sloth.runtime.terminal_prompts_and_progress import with_terminal_user
+from sloth.ssh.proxy_command_socket import ProxySocket
+from sloth.terminal.shared_progress_writer import DISPLAY, Display
 from tests.screen import open_screen, run_on_screen
 from tests.unit.commands.world import World
 
-COVERS = ("sloth/phases/find_machines.py", "sloth/ssh/proxy.py")
+COVERS = ("sloth/phases/find_machines.py", "sloth/ssh/proxy_command_socket.py")
 
 
 @pytest.fixture

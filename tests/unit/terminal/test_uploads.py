@@ -9,9 +9,9 @@ import pytest
 
 from sloth.contracts.transport import upload_observer
 from sloth.engine.upload_progress import report_uploads
-from sloth.model.event import Event
+from sloth.model.progress_event_types import Event
 from sloth.runtime.transfer_progress import show_transfer
-from sloth.terminal.line_views import PlainView
+from sloth.terminal.plain_json_and_log_output import PlainView
 from sloth.terminal.upload_progress import OnlyUploads
 from tests.unit.terminal.test_views import feed, picture, rich
 

@@ -13,12 +13,12 @@ import pytest
 from rich.console import Console
 
 from sloth.engine.event_bus import EventBus
-from sloth.model.event import Event, Kind
+from sloth.model.progress_event_types import Event, Kind
 from sloth.model.secret import Secret
-from sloth.terminal.display import DISPLAY
-from sloth.terminal.line_views import JsonLines, LogFile, PlainView
 from sloth.terminal.live_view import RichView
-from sloth.terminal.progress import format_duration
+from sloth.terminal.plain_json_and_log_output import JsonLines, LogFile, PlainView
+from sloth.terminal.progress_model import format_duration
+from sloth.terminal.shared_progress_writer import DISPLAY
 
 KINDS = get_args(Kind)
 

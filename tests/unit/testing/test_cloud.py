@@ -5,10 +5,10 @@ from importlib import import_module, invalidate_caches
 
 import pytest
 
-from sloth.contracts.cloud import Abilities, Cloud, Sdk
-from sloth.testing.cloud import check_cloud
+from sloth.contracts.cloud_plugin_base import Abilities, Cloud, Sdk
+from sloth.testing.cloud_contract_checks import check_cloud
 
-COVERS = ("sloth/contracts/cloud.py",)
+COVERS = ("sloth/contracts/cloud_plugin_base.py",)
 
 PLUGIN = """
 from sloth.api import Abilities, Cloud, Credential, Sdk

@@ -10,12 +10,12 @@ import pytest
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.contracts.provider import Machines, Provider
 from sloth.errors import SlothError
-from sloth.etcd.access import EtcdAccess
-from sloth.model.artifact import Need
+from sloth.etcd.connection_settings import EtcdAccess
+from sloth.model.node_binary_and_image_types import Need
+from sloth.model.node_step_types import Ask, Do, Put, Result, Retry, Script
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Retry, Script
-from sloth.testing import contract
-from sloth.testing.machines import FakeMachines
+from sloth.testing import plugin_contract_checks
+from sloth.testing.fake_provider import FakeMachines
 
 
 @pytest.mark.parametrize(
@@ -35,7 +35,7 @@ from sloth.testing.machines import FakeMachines
     ],
 )
 def test_reading_texts(text: str) -> None:
-    assert contract.reads_only(text)
+    assert plugin_contract_checks.reads_only(text)
 
 
 @pytest.mark.parametrize(
@@ -53,12 +53,12 @@ def test_reading_texts(text: str) -> None:
     ],
 )
 def test_other_texts(text: str) -> None:
-    assert not contract.reads_only(text)
+    assert not plugin_contract_checks.reads_only(text)
 
 
 def test_steps_are_looked_through() -> None:
     secret = Secret("a-token-in-the-command")
-    complaints = contract.check_steps(
+    complaints = plugin_contract_checks.check_steps(
         [
             Ask(title="fine", run="cat x"),
             Ask(title="changes", run="touch x"),
@@ -100,7 +100,7 @@ class Bad(Provider):
 
 
 def test_a_bad_provider_is_complained_about() -> None:
-    complaints = "\n".join(contract.check_provider(Bad()))
+    complaints = "\n".join(plugin_contract_checks.check_provider(Bad()))
     for words in (
         "its directory is called testing",
         "README.md is missing",
@@ -153,13 +153,13 @@ class Small(Distribution):
 
 
 def test_a_distribution_is_looked_through() -> None:
-    complaints = contract.check_distribution(Small())
+    complaints = plugin_contract_checks.check_distribution(Small())
     assert complaints == [
         "testing: testing/README.md is missing or empty",
         "testing: the binary tool has no path",
         "testing: the image pause has no name",
     ]
-    steps = contract.script_steps(Small(), contract.sample_cluster("testing", "v1.36.3"))
+    steps = plugin_contract_checks.script_steps(Small(), plugin_contract_checks.sample_cluster("testing", "v1.36.3"))
     assert [step.title for step in steps["join (worker)"]] == ["member", "join"]
     assert [step.title for step in steps["prepare"]] == ["prepare"]
 
@@ -170,7 +170,7 @@ def test_a_distribution_whose_questions_change_something() -> None:
         question = "rm /x"
         known = ("v1.36.3", "1.36")
 
-    complaints = "\n".join(contract.check_distribution(Asks()))
+    complaints = "\n".join(plugin_contract_checks.check_distribution(Asks()))
     assert "`1.36` is not an exact version" in complaints
     assert "the probe begins with no reading verb" in complaints
     assert complaints.count("step “look” is a question") == 5
@@ -184,7 +184,7 @@ def test_abilities_of_a_distribution_must_have_their_form() -> None:
         def kubectl(self) -> str:
             return "rm -rf / &&"
 
-    complaints = "\n".join(contract.check_distribution(Odd()))
+    complaints = "\n".join(plugin_contract_checks.check_distribution(Odd()))
     assert "etcd_access must use absolute paths, not `ca.crt`" in complaints
     assert "`rm -rf / &&` must start a kubectl command" in complaints
 
@@ -193,4 +193,4 @@ def test_a_distribution_without_versions() -> None:
     class Empty(Small):
         known = ()
 
-    assert contract.check_distribution(Empty())[-1] == "testing: it knows no version"
+    assert plugin_contract_checks.check_distribution(Empty())[-1] == "testing: it knows no version"

@@ -10,10 +10,10 @@ import pytest
 
 from sloth.errors import ConnectError, StateError
 from sloth.model.node import Login
+from sloth.model.node_step_types import Ask, Do, Put, Result, Script, Upload, Wait
 from sloth.model.plan import MachineRequest
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.secret import Secret, known_values
-from sloth.model.step import Ask, Do, Put, Result, Script, Upload, Wait
 from sloth.testing import FakeHost, FakeHosts, FakeMachines, Unexpected, rehearse
 from tests.fakes.state import MemoryState
 from tests.fakes.transport import FakeTransport

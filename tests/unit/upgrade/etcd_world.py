@@ -7,9 +7,9 @@ import re
 from dataclasses import replace
 
 from sloth.artifacts.mirror_layout import Variant
-from sloth.model.artifact import Delivery
-from sloth.model.facts import Facts
-from sloth.model.phase import Each, FetchArtifacts, Say
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.phase_and_request_types import Each, FetchArtifacts, Say
 from sloth.operations.upgrade.etcd_plan import MEMBER_FACT
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.distributions.kubeadm.run import run

@@ -10,8 +10,8 @@ from sloth.operations.upgrade.addon_compatibility import (
     check_running_addons,
     parse_running_addons,
 )
-from sloth.phases.nodes.rolling.finding import get_severity_label
-from sloth.testing.contract import reads_only
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
+from sloth.testing.plugin_contract_checks import reads_only
 
 FAKE = '#!/bin/sh\n[ -e deaf ] && exit 1\ncase "$*" in *deployments,daemonsets,statefulsets*) cat images ;; *) exit 9 ;; esac\n'
 

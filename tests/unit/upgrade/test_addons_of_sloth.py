@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from sloth.operations.upgrade import addon_compatibility
 from sloth.operations.upgrade.addon_compatibility import check_unsupported_addons, check_untested_addons
-from sloth.phases.nodes.rolling.finding import get_severity_label
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
 
 UPGRADE = "sloth addons upgrade cert-manager --to v1.21.3"
 

@@ -7,9 +7,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import UsageError
-from sloth.phases.nodes.rolling.batches import PoolLimit, compute_batch_size, compute_max_unavailable, split_into_batches
+from sloth.phases.nodes.rolling.split_into_batches import (
+    PoolLimit,
+    compute_batch_size,
+    compute_max_unavailable,
+    split_into_batches,
+)
 
-COVERS = ("sloth/phases/nodes/rolling/batches.py",)
+COVERS = ("sloth/phases/nodes/rolling/split_into_batches.py",)
 
 NAMES = [f"work-{n}" for n in range(1, 501)]
 

@@ -8,14 +8,14 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.etcd.versions import etcd_version, get_delivered_etcd_version, get_required_etcd_version
-from sloth.fleet.preview import _build_upgrade_view
-from sloth.model.artifact import Delivery
-from sloth.model.versions import list_upgrade_targets, parse_version
+from sloth.etcd.upgrade_path_rules import etcd_version, get_delivered_etcd_version, get_required_etcd_version
+from sloth.fleet.unified_plan_view import _build_upgrade_view
+from sloth.model.kubernetes_version_rules import list_upgrade_targets, parse_version
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.operations.upgrade.etcd_plan import CLEARED, MEMBER_FACT, plan_etcd
 from sloth.operations.upgrade.phase_etcd import UpgradeEtcd, guard_bundled_etcd
 from sloth.operations.upgrade.target_version import choose_target_version as choose_target
-from sloth.phases.nodes.rolling.finding import get_severity_label
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
 from sloth.registry import distribution
 from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld, Killed
 

@@ -8,28 +8,28 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.node_versions import SelectNodeVersions
-from sloth.cluster.up import list_up_phases as up_phases
+from sloth.cluster.select_versions_during_upgrade import SelectNodeVersions
+from sloth.cluster.up_phases import list_up_phases as up_phases
 from sloth.errors import KubernetesError, UsageError
-from sloth.etcd.versions import get_delivered_etcd_version
-from sloth.model.phase import FetchArtifacts
-from sloth.model.step import Put
+from sloth.etcd.upgrade_path_rules import get_delivered_etcd_version
+from sloth.model.node_step_types import Put
+from sloth.model.phase_and_request_types import FetchArtifacts
 from sloth.operations.addons import flow as addon_flows
-from sloth.operations.backup.phase_etcd_version import CheckSnapshotVersion, ChooseEtcdVersion
-from sloth.phases.dependencies import Tools
-from sloth.phases.machines.architectures import ensure_artifacts
-from sloth.phases.prepare import Prepare
+from sloth.operations.backup.phase_prevent_etcd_downgrade import CheckSnapshotVersion, ChooseEtcdVersion
+from sloth.phases.injected_tools import Tools
+from sloth.phases.machines.fetch_artifacts_for_cpu_arch import ensure_artifacts
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 from sloth.registry import distribution
 from tests.unit.distributions.kubeadm.run import run
 from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld
 
 COVERS = (
-    "sloth/phases/etcd_version.py",
-    "sloth/operations/backup/phase_etcd_version.py",
-    "sloth/cluster/node_versions.py",
-    "sloth/cluster/up.py",
+    "sloth/phases/fetch_running_etcd_version.py",
+    "sloth/operations/backup/phase_prevent_etcd_downgrade.py",
+    "sloth/cluster/select_versions_during_upgrade.py",
+    "sloth/cluster/up_phases.py",
     "sloth/operations/addons/flow.py",
-    "sloth/phases/machines/architectures.py",
+    "sloth/phases/machines/fetch_artifacts_for_cpu_arch.py",
 )
 
 K3S = distribution("k3s")

@@ -6,9 +6,9 @@ import pytest
 
 from sloth.contracts.lifecycle import BringsComponents
 from sloth.operations.upgrade.api_extension_checks import Extensions, build_extension_query, check_extensions, parse_extensions
-from sloth.phases.nodes.rolling.finding import get_severity_label
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
 from sloth.registry import distribution, managed, names
-from sloth.testing.contract import reads_only
+from sloth.testing.plugin_contract_checks import reads_only
 
 HOOKS = "guard.io\tFail\tguard/hook\tall\t,|pods,;\nurl.io\tFail\t\tall\t,|pods,;\n"
 SLICES = "guard/hook\ttrue false\nshop/web\ttrue true true\nguard/hook\ttrue\nguard/\ttrue\n"

@@ -6,11 +6,11 @@ import pytest
 
 from sloth.operations.upgrade.checks import format_age, list_unfinished_work, run_upgrade_checks
 from sloth.operations.upgrade.inspect import Inspection, build_inspection_query, parse_inspection
-from sloth.phases.nodes.rolling.finding import get_severity_label
-from sloth.testing.contract import reads_only
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
+from sloth.testing.plugin_contract_checks import reads_only
 from sloth.versions.removed_apis import TABLE, list_removed_apis, parse_requested_apis
 
-COVERS = ("sloth/phases/nodes/rolling/checks.py", "sloth/versions/removed_apis.py")
+COVERS = ("sloth/phases/nodes/rolling/preflight_checks.py", "sloth/versions/removed_apis.py")
 
 ANSWER = "\n".join(
     [

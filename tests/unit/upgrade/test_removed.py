@@ -5,16 +5,16 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.command_requirements import PLAN, UP
-from sloth.cluster.down_action import DOWN
+from sloth.cluster.delete_cluster import DOWN
+from sloth.cluster.up_and_plan_requirements import PLAN, UP
 from sloth.config.load import load_recorded_spec
 from sloth.errors import ConfigError
-from sloth.model.options import Options
-from sloth.model.record import NodeRecord, Record
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import NodeRecord, Record
 from sloth.operations.upgrade.inspect import build_dropped_api_query
-from sloth.operations.upgrade.phase_begin import check_cluster_for_upgrade
+from sloth.operations.upgrade.phase_check_snapshot_and_begin import check_cluster_for_upgrade
 from sloth.operations.upgrade.phase_inspect import INSPECTION_FACT
-from sloth.phases.nodes.rolling.finding import get_severity_label
+from sloth.phases.nodes.rolling.build_preflight_findings import get_severity_label
 from sloth.registry import distribution
 from sloth.runtime.spec_preflight import collect_spec_warnings
 from sloth.versions.removed_apis import DROPPED

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from sloth.model.step import Wait
+from sloth.model.node_step_types import Wait
 from sloth.phases.nodes.rolling.health_gate import build_pause_steps, wait_for_healthy_nodes, wait_for_healthy_workloads
 
 COVERS = ("sloth/phases/nodes/rolling/health_gate.py",)

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from sloth import registry
 from sloth.errors import UsageError
-from sloth.model.versions import (
+from sloth.model.kubernetes_version_rules import (
     check_upgrade_step,
     choose_join_version,
     format_minor_version,
@@ -19,7 +19,7 @@ from sloth.model.versions import (
 from sloth.operations.upgrade import target_version as targets
 from sloth.operations.upgrade.target_version import check_version_step
 
-COVERS = ("sloth/model/versions.py",)
+COVERS = ("sloth/model/kubernetes_version_rules.py",)
 
 KNOWN = ("v1.37.0", "v1.36.3", "v1.36.1", "v1.35.9", "v1.35.4", "v1.34.2")
 VERSIONS = st.builds(lambda a, b: f"v1.{a}.{b}", st.integers(0, 60), st.integers(0, 30))

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.security.finding import ScanFinding, ScanReport
+from sloth.security.finding_types import ScanFinding, ScanReport
 from sloth.web.accepted_warnings import NAME, NAMESPACE
 from sloth.web.routes import security_scan
 from tests.web.api.test_overview import item, node, pod, stamp

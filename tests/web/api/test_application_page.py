@@ -6,19 +6,19 @@ from unittest.mock import ANY
 
 import pytest
 
-from sloth.fleet.timeline import _describe_audit_calls
-from sloth.health.probe import build_probe_result
+from sloth.fleet.change_timeline import _describe_audit_calls
+from sloth.health.machine_readable_result import build_probe_result
 from sloth.kube import Client
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.audit.reading import entries
-from sloth.model.internal_requests import mark_as_probes
+from sloth.model.exclude_from_audit_log import mark_as_probes
 from sloth.web.overview import data_sources
 from sloth.web.overview.summary import _describe_probe
 from tests.unit.health.views import healthy_view
 from tests.web.site import code_of
 from tests.web.toys import wait_for
 
-COVERS = ("sloth/web/routes/applications.py", "sloth/applications/deploy_history.py", "sloth/demo/application.py")
+COVERS = ("sloth/web/routes/applications.py", "sloth/applications/deploy_history.py", "sloth/demo/sample_app_releases.py")
 
 C = "/clusters/demo"
 STORE, SITE = f"{C}/applications/store", f"{C}/objects/deployments.apps/store"

@@ -3,22 +3,22 @@
 import pytest
 
 from sloth.errors import UsageError
+from sloth.fleet.plans.allowed_operations import read_request
 from sloth.fleet.plans.app_restore import check_restore, describe_restore
 from sloth.fleet.plans.app_settings import SettingsChange, build_configure_operation, describe_settings, find_settings_change
-from sloth.fleet.plans.app_workloads import AppWorkload
-from sloth.fleet.plans.operations import read_request
+from sloth.fleet.plans.identify_app_workloads import AppWorkload
 from sloth.fleet.plans.planned_change import Command
 from sloth.kube import Client
 from sloth.kube.strategic_merge import strategic_merge
 from sloth.model.change import RunOperation
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.operations.addons.set_values import parse_settings
+from sloth.operations.addons.parse_set_flags import parse_settings
 from tests.web.history import read_lines
 from tests.web.site import code_of
 
 COVERS = (
-    "sloth/web/routes/application_tabs.py",
-    "sloth/web/objects/application_settings.py",
+    "sloth/web/routes/app_graphs_variables_data.py",
+    "sloth/web/objects/read_application_variables.py",
     "sloth/fleet/plans/app_settings.py",
     "sloth/fleet/plans/app_restore.py",
 )

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.web.overview.applications import Applications, group_workloads, rank_applications
-from sloth.web.overview.concern import Concern
+from sloth.web.overview.group_workloads_into_apps import Applications, group_workloads, rank_applications
+from sloth.web.overview.problem_and_risk_types import Concern
 from tests.web.api.test_overview import SERVICE, C, deployment, item
 from tests.web.overview import await_overview, put
 

@@ -4,18 +4,18 @@ import asyncio
 
 import pytest
 
-from sloth.assistant.english.applications import parse_application_question
+from sloth.assistant.english.parse_application_question import parse_application_question
 from sloth.assistant.tools.definitions import TOOLS
-from sloth.assistant.tools.tool import ToolContext
-from sloth.demo.server import DemoKube
-from sloth.fleet.scope import open_scope
+from sloth.assistant.tools.wrap_function_as_tool import ToolContext
+from sloth.demo.fake_api_server import DemoKube
+from sloth.fleet.request_scope import open_scope
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import Client
-from sloth.web.routes import ask as routes
+from sloth.web.routes import ask_assistant as routes
 from tests.web.site import manage, serve
 from tests.web.toys import wait_for
 
-COVERS = ("sloth/assistant", "sloth/web/routes/ask.py")
+COVERS = ("sloth/assistant", "sloth/web/routes/ask_assistant.py")
 
 # A part of the answer, and the questions that must get it.
 ANSWERS = {

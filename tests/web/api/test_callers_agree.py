@@ -7,8 +7,8 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.health import rules
-from sloth.health.finding import warning
+from sloth.health import rule_registry
+from sloth.health.finding_constructors import warning
 from sloth.model.secret import Secret
 from tests.unit.commands import toy, toy_nodes
 from tests.unit.health.views import object_line, system_answer
@@ -71,8 +71,8 @@ def interrupt_rotation(world, client, monkeypatch):
 
 def add_rule(world, client, monkeypatch):
     """A rule that no caller has heard of."""
-    rule = rules.Rule(lambda view: [warning("new", "", "something new", "sloth up", code="brand-new")])
-    monkeypatch.setattr("sloth.health.report.RULES", (*rules.RULES, rule))
+    rule = rule_registry.Rule(lambda view: [warning("new", "", "something new", "sloth up", code="brand-new")])
+    monkeypatch.setattr("sloth.health.run_rules_and_report.RULES", (*rule_registry.RULES, rule))
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from sloth.kube import Connection
 from sloth.kube.audit.non_api_changes import append_entry, describe_change
 from sloth.kube.audit.reading import entries
 from sloth.kube.connection import ExecPlugin
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.testing.kube import TOKEN
 from tests.unit.fleet.world import add_node, save_record, write_kubeconfig
 from tests.web.site import code_of, manage, serve

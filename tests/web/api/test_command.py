@@ -17,19 +17,19 @@ import httpx2
 import pytest
 from typer.testing import CliRunner
 
-from sloth.cli.browser import find_browser_command
 from sloth.cli.main import app
-from sloth.web.login.certificate import ensure_self_signed
+from sloth.cli.open_secret_url_in_browser import find_browser_command
+from sloth.web.login.server_tls_certificate import ensure_self_signed
 from tests.web.process import launch
 from tests.web.site import code_of
 
 COVERS = (
-    "sloth/cli/ui.py",
+    "sloth/cli/web_ui_command.py",
     "sloth/cli/ui_accounts.py",
-    "sloth/cli/ui_dependencies.py",
+    "sloth/cli/check_ui_libraries.py",
     "sloth/cli/ui_account_commands.py",
     "sloth/cli/ui_start.py",
-    "sloth/cli/browser.py",
+    "sloth/cli/open_secret_url_in_browser.py",
 )
 
 PASSWORD = "correct horse battery"

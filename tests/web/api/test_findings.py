@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.assistant.diagnosis import passive_readers, root_causes
-from sloth.assistant.diagnosis.pod_case import to_target
-from sloth.fleet.actor import Actor
-from sloth.web.findings import locate_subject
+from sloth.assistant.diagnosis import root_causes, web_page_cluster_readers
+from sloth.assistant.diagnosis.pod_context_and_fix_builders import to_target
+from sloth.fleet.acting_user import Actor
+from sloth.web.convert_causes_to_findings import locate_subject
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.overview.cache import CachedResult, LruCache
-from sloth.web.overview.problem_survey import take_survey
+from sloth.web.overview.diagnose_cluster_problems import take_survey
 from tests.assistant import recorded
 from tests.assistant.cluster.tasks import job, make
 from tests.assistant.recorded import Recorded
@@ -21,9 +21,9 @@ from tests.web.overview import await_overview
 from tests.web.site import manage, serve
 
 COVERS = (
-    "sloth/assistant/diagnosis/health_confidence.py",
-    "sloth/assistant/diagnosis/passive_readers.py",
-    "sloth/assistant/diagnosis/pod_case.py",
+    "sloth/assistant/diagnosis/explain_no_cause_found.py",
+    "sloth/assistant/diagnosis/web_page_cluster_readers.py",
+    "sloth/assistant/diagnosis/pod_context_and_fix_builders.py",
 )
 
 C = "/clusters/test"
@@ -67,8 +67,8 @@ def test_only_the_button_stores_a_plan(tmp_path):
 
 
 def test_more_sick_workloads_cost_no_more_requests(tmp_path, monkeypatch):
-    monkeypatch.setattr(passive_readers, "SINGLE_READS", 5)
-    monkeypatch.setattr(passive_readers, "EXACT_PODS", 5)
+    monkeypatch.setattr(web_page_cluster_readers, "SINGLE_READS", 5)
+    monkeypatch.setattr(web_page_cluster_readers, "EXACT_PODS", 5)
     costs = []
     for count in (50, 100):
         with Recorded(tmp_path, "crash") as kube:
@@ -197,7 +197,9 @@ def test_survey_keeps_the_variables_of_replicas_once(tmp_path):
         original["spec"]["containers"][0]["env"] = [{"name": "LEVEL", "value": "info"}]
         names = [f"replica-{number}" for number in range(3)]
         kube.put(*({**original, "metadata": {**original["metadata"], "name": name, "uid": name}} for name in names))
-        pods = kube.run(lambda scope: passive_readers.SurveyReader(scope)._read("pods", original["metadata"]["namespace"]))
+        pods = kube.run(
+            lambda scope: web_page_cluster_readers.SurveyReader(scope)._read("pods", original["metadata"]["namespace"])
+        )
     replicas = [pod for pod in pods if pod["metadata"]["name"] in names]
     assert [pod["spec"] for pod in replicas] == [original["spec"]] * 3
     assert len({id(pod["spec"]["containers"][0]["env"]) for pod in replicas}) == 1

@@ -2,17 +2,17 @@
 
 import pytest
 
+from sloth.analytics.resample_usage_for_graphs import Restart, Samples, Selection
 from sloth.analytics.rightsizing import is_named_after
-from sloth.analytics.usage_samples import Restart, Samples, Selection
-from sloth.kube.workloads.owners import Key
+from sloth.kube.workloads.find_pod_workload import Key
 from sloth.web.graphs import history_charts
 from sloth.web.graphs.chart_lines import drop_gaps_before
 from sloth.web.graphs.live import draw_live_nodes
-from sloth.web.graphs.marks import mark_restarts
+from sloth.web.graphs.mark_deploys_and_restarts import mark_restarts
 from sloth.web.overview.usage_history import History, Reading
 from tests.assistant.node import Node
 
-COVERS = ("sloth/analytics/usage_samples.py",)
+COVERS = ("sloth/analytics/resample_usage_for_graphs.py",)
 
 
 def test_late_timer_leaves_no_gap_but_a_missed_sample_does(tmp_path):

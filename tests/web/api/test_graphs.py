@@ -9,13 +9,13 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app
 from sloth.engine.operation_log import Journal
-from sloth.files.paths import cluster_dir
+from sloth.files.data_and_cache_directories import cluster_dir
 from sloth.fleet import ClusterManager
 from sloth.kube import AsyncClient
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.operations.autoscaler.phase_remove import Remove
 from sloth.operations.history import actions
-from sloth.phases.nodes.old_nodes import RetireOldNodes
+from sloth.phases.nodes.keep_until_replaced import RetireOldNodes
 from sloth.testing.kube import Fault
 from sloth.web import permissions
 from sloth.web.graphs import sample_reader
@@ -23,7 +23,11 @@ from tests.assistant.node import MIB
 from tests.web.history import NEW, attach_nodes, create_shop, read_lines, record_nodes
 from tests.web.site import serve
 
-COVERS = ("sloth/operations/history/actions.py", "sloth/operations/autoscaler/phase_remove.py", "sloth/phases/nodes/old_nodes.py")
+COVERS = (
+    "sloth/operations/history/actions.py",
+    "sloth/operations/autoscaler/phase_remove.py",
+    "sloth/phases/nodes/keep_until_replaced.py",
+)
 
 PARTIAL, WEB = "Without missing nodes", "deployments/web"
 

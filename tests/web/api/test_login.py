@@ -11,9 +11,9 @@ from sloth.errors import UsageError
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.reading import entries
 from sloth.model.secret import known_values
-from sloth.web.callers import Session
-from sloth.web.login import store, users
-from sloth.web.login.logins import Logins, Team
+from sloth.web.caller_and_session_types import Session
+from sloth.web.login import user_session_database, users
+from sloth.web.login.identify_caller import Logins, Team
 from sloth.web.login.users import User
 from tests.web.site import code_of, manage, serve
 from tests.web.tab import Closed, Tab
@@ -193,6 +193,6 @@ def test_users_and_tokens_are_audited_without_their_secrets(team, tmp_path):
 
 
 def test_oldest_browser_of_a_user_gives_way(team, monkeypatch):
-    monkeypatch.setattr(store, "MAX_BROWSER_SESSIONS", 2)
+    monkeypatch.setattr(user_session_database, "MAX_BROWSER_SESSIONS", 2)
     browsers = [team.log_in(name) for name in ("bob", "alice", "alice", "alice")]
     assert [each.get("/me").status_code for each in browsers] == [200, 401, 200, 200]

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.testing import kube_logs
-from sloth.web.objects import logs, pods
+from sloth.testing import fake_kube_pod_logs
+from sloth.web.objects import find_owned_pods, logs
 from tests.web.objects import CRASHING, RUNNING, C, initializing_pod, pod, set_status, workload
 from tests.web.site import code_of
 from tests.web.tab import Tab
@@ -16,7 +16,7 @@ def write(kube, client, monkeypatch):
     monkeypatch.setattr(logs, "RESCAN", 0.05)
     client.create(workload())
     client.create(pod())
-    return lambda name, *lines, **settings: kube_logs.write_log_lines(kube.state, name, *lines, **settings)
+    return lambda name, *lines, **settings: fake_kube_pod_logs.write_log_lines(kube.state, name, *lines, **settings)
 
 
 def test_text_with_tail_filter_previous_and_download(site, write):
@@ -52,7 +52,7 @@ def test_download_has_more_pods_than_are_followed(site, client, write, monkeypat
     with Tab(site.http) as tab:
         tab.send({"id": 1, "open": "logs", "cluster": "test", "kind": "deploy", "name": "web", "follow": True})
         assert tab.draw()["unread"] == 22
-    monkeypatch.setattr(pods, "MAX_PODS", 10)
+    monkeypatch.setattr(find_owned_pods, "MAX_PODS", 10)
     address = f"{C}/objects/deploy/web/logs"
     assert sorted(site.http.get(address).text.splitlines()) == sorted(f"[{name}/app] hello" for name in names)
     assert code_of(site.http.get(address, params={"previous": True})) == (409, "kube/no-pods")

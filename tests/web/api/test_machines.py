@@ -11,25 +11,30 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app
 from sloth.fleet import ClusterManager
-from sloth.health import gauges
-from sloth.health.cluster_view import PODS
-from sloth.health.probe import build_probe_result
-from sloth.health.report import assess_health
-from sloth.model.facts import Facts
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.operations.health import probe
-from sloth.runtime import health_view
+from sloth.health import measure_latency_and_usage
+from sloth.health.machine_readable_result import build_probe_result
+from sloth.health.rule_input_types import PODS
+from sloth.health.run_rules_and_report import assess_health
+from sloth.model.common_command_options import Options
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.saved_cluster_state import Record
+from sloth.operations.health import probe_for_polling_servers
+from sloth.runtime import gather_health_facts
 from sloth.testing.kube import Fault
 from sloth.web import permissions
 from sloth.web.overview import data_sources
-from sloth.web.overview.probe_rules import split_problems_and_risks
+from sloth.web.overview.find_problems_in_node_facts import split_problems_and_risks
 from tests.unit.commands import toy
 from tests.unit.health.views import NOW, healthy_view, told, told_by_all
 from tests.web.overview import await_overview, subjects
 from tests.web.site import serve
 
-COVERS = ("sloth/health/backups.py", "sloth/health/gauges.py", "sloth/operations/health/probe.py", "sloth/runtime/health_view.py")
+COVERS = (
+    "sloth/health/backups.py",
+    "sloth/health/measure_latency_and_usage.py",
+    "sloth/operations/health/probe_for_polling_servers.py",
+    "sloth/runtime/gather_health_facts.py",
+)
 
 C = "/clusters/demo"
 pytestmark = pytest.mark.usefixtures("hurry")
@@ -49,7 +54,7 @@ def test_risks_have_their_runs_and_the_journal_is_on_the_time_line(record_site, 
 
 
 def test_polling_probes_once_without_log_lock_or_logging_handler(record_site, toy_cluster, monkeypatch):
-    real, seen, release = health_view.build_health_view, [], threading.Event()
+    real, seen, release = gather_health_facts.build_health_view, [], threading.Event()
 
     def view_of(*arguments):
         seen.append((list(logging.getLogger().handlers), threading.current_thread().name))
@@ -59,7 +64,7 @@ def test_polling_probes_once_without_log_lock_or_logging_handler(record_site, to
     def list_files():
         return {path: path.stat().st_mtime_ns for path in (toy_cluster.directory / "data").rglob("*") if "ui" not in path.parts}
 
-    monkeypatch.setattr(health_view, "build_health_view", view_of)
+    monkeypatch.setattr(gather_health_facts, "build_health_view", view_of)
     toy_cluster.state.lock("up")
     before = list_files()
     with ThreadPoolExecutor() as pool:
@@ -88,7 +93,7 @@ def test_page_lives_on_while_the_api_server_is_down(record_site, toy_cluster, ku
 
 
 def test_charts_begin_with_the_history_of_the_nodes(record_site, toy_cluster, monkeypatch):
-    monkeypatch.setattr("sloth.web.overview.usage.PAGE_WAIT_SECONDS", 60)
+    monkeypatch.setattr("sloth.web.overview.cpu_memory_usage.PAGE_WAIT_SECONDS", 60)
     monkeypatch.setattr(toy, "SIGNS", {**toy.SIGNS, "cpu.used": "25.0", "memory.available": "1024"})
     for host in toy_cluster.living().values():
         host.facts["samples"] = "\n".join(["now 9000", *(f"node {at} cpu=0.5/4 memory=1024/9" for at in range(7000, 9000, 300))])
@@ -101,7 +106,7 @@ def test_failed_probe_is_a_problem(record_site, toy_cluster, monkeypatch):
     def fail(options):
         raise data_sources.ConnectError("connect/unreachable", "the cloud does not answer", hint="try again")
 
-    monkeypatch.setattr(probe, "probe_cluster", fail)
+    monkeypatch.setattr(probe_for_polling_servers, "probe_cluster", fail)
     assert subjects(await_overview(record_site.http, C)["problems"]) == [("probe", "")]
 
 
@@ -110,7 +115,7 @@ def test_gauges_run_in_a_real_shell(tmp_path):
     (tmp_path / "sloth/peers.d").mkdir(parents=True)
     (tmp_path / "sloth/peers.d/work-1.conf").write_text("[Peer]\nAllowedIPs = 127.0.0.1/32, 10.42.4.0/24\n")
     ping = 'ping() { case "$*" in *" 127.0.0.1") printf "a\\nrtt min/avg/max/mdev = 0.412/9.1/25.0/1.0 ms\\n";; esac; }\n'
-    script = ping + gauges.PROBE.replace("/etc/wireguard", str(tmp_path))
+    script = ping + measure_latency_and_usage.PROBE.replace("/etc/wireguard", str(tmp_path))
     said = Facts.parse(subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout)
     found = build_probe_result(told(healthy_view(), "cp-1", values={**said.values, "cpus": "1", "memory": "9999999"}), {})
     assert {each.nodes: each.milliseconds for each in found.links if each.milliseconds} == {("cp-1", "work-1"): 0.412}

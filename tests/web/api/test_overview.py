@@ -8,9 +8,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sloth.testing.kube import Fault
-from sloth.web.overview import usage, usage_history
-from sloth.web.overview.inventory import Inventory
-from sloth.web.overview.kube_rules import find_node_problems, find_risks
+from sloth.web.overview import cpu_memory_usage, usage_history
+from sloth.web.overview.find_problems_in_kube_data import find_node_problems, find_risks
+from sloth.web.overview.list_visible_objects import Inventory
 from sloth.web.overview.usage_history import History, Reading
 from tests.web.overview import await_overview, put, subjects
 from tests.web.site import code_of
@@ -120,8 +120,8 @@ def test_silent_metrics_server_leaves_what_pods_request(site, kube, client, monk
         return answer(method, target, *rest)
 
     monkeypatch.setattr(kube, "answer", hang)
-    monkeypatch.setattr(usage, "API_TIMEOUT", 0.1)
-    monkeypatch.setattr(usage, "PAGE_WAIT_SECONDS", None)
+    monkeypatch.setattr(cpu_memory_usage, "API_TIMEOUT", 0.1)
+    monkeypatch.setattr(cpu_memory_usage, "PAGE_WAIT_SECONDS", None)
     found = site.http.get(f"{C}/usage")
     over.set()
     assert found.raise_for_status().json()["total"]["cpu"] == [0.5]

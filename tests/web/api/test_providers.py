@@ -11,14 +11,14 @@ from joserfc.jwk import ECKey
 from joserfc.jws import JWSRegistry
 
 from sloth.errors import CredentialsError
-from sloth.model.guessable_secrets import work_for_member
-from sloth.model.program_output import WITHHELD_OUTPUT
+from sloth.model.mask_guessable_secrets import work_for_member
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import OidcSpec
-from sloth.web.login import oidc_provider
-from sloth.web.login.grant import GrantEnded
-from sloth.web.login.keys import Keys
-from sloth.web.login.oidc_provider import LoginAttempt, Provider
+from sloth.model.withhold_program_output import WITHHELD_OUTPUT
+from sloth.web.login import oidc_client
+from sloth.web.login.oidc_client import LoginAttempt, Provider
+from sloth.web.login.oidc_grant_types import GrantEnded
+from sloth.web.login.signing_and_encryption_keys import Keys
 
 KEY = ECKey.generate_key("P-256", auto_kid=True)
 
@@ -31,7 +31,7 @@ class FakeProvider:
         self.header, self.claims, self.tokens = {}, {"groups": []}, {"refresh_token": "refresh"}
         self.refusal, self.has_keys, self.issued = None, True, 0
         monkeypatch.setattr(
-            oidc_provider, "OAuth2Client", partial(oidc_provider.OAuth2Client, transport=httpx2.MockTransport(self.answer))
+            oidc_client, "OAuth2Client", partial(oidc_client.OAuth2Client, transport=httpx2.MockTransport(self.answer))
         )
 
     @property

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.assistant.diagnosis.machines import list_unchecked
-from sloth.health.cluster_view import ADDONS
-from sloth.health.probe import build_probe_result
-from sloth.kube.kstatus import index_conditions
+from sloth.assistant.diagnosis.diagnose_machines_over_ssh import list_unchecked
+from sloth.health.machine_readable_result import build_probe_result
+from sloth.health.rule_input_types import ADDONS
+from sloth.kube.object_readiness import index_conditions
 from sloth.web.overview.cache import Answer
-from sloth.web.overview.inventory import take_inventory
-from sloth.web.overview.problem_survey import take_survey
+from sloth.web.overview.diagnose_cluster_problems import take_survey
+from sloth.web.overview.list_visible_objects import take_inventory
 from sloth.web.overview.summary import _gather_concerns
 from tests.assistant.recorded import Recorded
 from tests.assistant.unit.test_diagnosis_machines import silence, with_members

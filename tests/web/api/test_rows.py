@@ -9,8 +9,8 @@ import pytest
 from sloth.kube.workloads import object_health
 from sloth.testing.kube import Fault
 from sloth.web import short_watches
-from sloth.web.overview import watched_lists
-from sloth.web.tables import informer, informer_hub
+from sloth.web.overview import watched_object_cache
+from sloth.web.tables import informer, share_informers_between_tabs
 from tests.web.churn import Churn, list_restarts
 from tests.web.objects import RUNNING, pod, set_status, workload
 from tests.web.rows import Table
@@ -65,7 +65,7 @@ def test_tab_that_does_not_draw_misses_what_came_and_went(site, client):
 
 
 def test_tabs_share_an_informer_that_ends_after_the_last(site, kube, monkeypatch):
-    monkeypatch.setattr(informer_hub, "LINGER", 0.05)
+    monkeypatch.setattr(share_informers_between_tabs, "LINGER", 0.05)
     with Tab(site.http) as first, Tab(site.http) as second:
         Table(first, "pods").until()
         Table(second, "po").until()
@@ -75,7 +75,7 @@ def test_tabs_share_an_informer_that_ends_after_the_last(site, kube, monkeypatch
 
 
 def test_user_has_a_limited_number_of_tables(site, monkeypatch):
-    monkeypatch.setattr(informer_hub, "MAX_INFORMERS", 1)
+    monkeypatch.setattr(share_informers_between_tabs, "MAX_INFORMERS", 1)
     with Tab(site.http) as first, Tab(site.http) as second:
         Table(first, "pods").until()
         assert Table(second, "cm").until().end["code"] == "web/rate-limit"
@@ -121,7 +121,7 @@ def test_wrong_request_ends_with_its_code(site, wanted, code):
 
 
 def test_pod_and_workload_are_restarting_until_the_crash_is_old(site, kube, client, monkeypatch):
-    monkeypatch.setattr(watched_lists, "GRACE", 600)  # for a busy machine
+    monkeypatch.setattr(watched_object_cache, "GRACE", 600)  # for a busy machine
     monkeypatch.setattr(informer, "_LONGEST_REST", 0.05)
     counts = dict.fromkeys(("replicas", "readyReplicas", "availableReplicas", "updatedReplicas", "observedGeneration"), 1)
     deployment = workload()

@@ -4,10 +4,10 @@ import pytest
 
 from sloth.engine.operation_log import NullOperationLog
 from sloth.engine.script_runner import run_script
-from sloth.fleet.preview import build_plan_view
+from sloth.fleet.unified_plan_view import build_plan_view
 from sloth.model.addon_plan import AddonLoss, AddonPlan
-from sloth.model.event import Event
-from sloth.model.step import Result, Wait
+from sloth.model.node_step_types import Result, Wait
+from sloth.model.progress_event_types import Event
 from sloth.runtime.transfer_progress import show_transfer
 from sloth.web.runs.progress_board import ProgressBoard, parse_event_line
 

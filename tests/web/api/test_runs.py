@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from msgspec.structs import replace
 
-from sloth.cluster.up_action import bring_up
+from sloth.cluster.create_or_update_cluster import bring_up
 from sloth.fleet import ClusterManager
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.reading import entries, verify

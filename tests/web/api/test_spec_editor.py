@@ -1,13 +1,13 @@
 """Edits of a cluster's spec through the API, with real processes on toy machines."""
 
-from sloth.fleet import ClusterManager, access_review
-from sloth.model.options import Options
+from sloth.fleet import ClusterManager, authorize_sloth_operations
+from sloth.model.common_command_options import Options
 from tests.web.site import code_of, serve
 from tests.web.toys import Toys, serve_toys
 
 COVERS = (
     "sloth/fleet/plans/secret_guessing_guard.py",
-    "sloth/fleet/plans/spec_secrets.py",
+    "sloth/fleet/plans/mask_spec_secrets.py",
     "sloth/fleet/plans/spec_permissions.py",
 )
 
@@ -50,7 +50,7 @@ def test_members_get_nothing_of_the_server(monkeypatch, tmp_path, kube):
     async def is_allowed(actor, client, verb, subject):  # tests/web/real/test_rights.py asks real RBAC
         return actor.is_owner or verb != "create" or "alice" in actor.name or subject in actor.name
 
-    monkeypatch.setattr(access_review, "is_allowed", is_allowed)
+    monkeypatch.setattr(authorize_sloth_operations, "is_allowed", is_allowed)
     options = Options(state_dir=tmp_path / "data")
     with serve_toys(monkeypatch, tmp_path, "api", kube=kube) as toys:
         of_owner = toys.finish(toys.post(f"{SPEC}/plans", **retype(toys.http, "protect: false", "protect: true")))
@@ -91,7 +91,7 @@ def test_right_guess_at_the_passphrase_comes_back_as_it_was_typed(monkeypatch, t
 
     guess = "summer-sun"
     (tmp_path / "passphrase").write_text(guess)
-    monkeypatch.setattr(access_review, "is_allowed", is_allowed)
+    monkeypatch.setattr(authorize_sloth_operations, "is_allowed", is_allowed)
     options = Options(state_dir=tmp_path / "data")
     with serve_toys(monkeypatch, tmp_path, "api", kube=kube) as toys, serve(ClusterManager(options), team=True) as site:
         assert "***" in toys.http.get(f"/clusters/{guess}/spec/files").text

@@ -3,12 +3,12 @@
 import pytest
 import yaml
 
-from sloth.model.cloud import Catalogue, Size
-from sloth.runtime import price_list
+from sloth.model.cloud_plugin_types import Catalogue, Size
+from sloth.runtime import fetch_cloud_prices
 from tests.web.site import code_of, manage, serve
 from tests.web.toys import serve_toys
 
-COVERS = ("sloth/runtime/price_list.py",)
+COVERS = ("sloth/runtime/fetch_cloud_prices.py",)
 
 
 def draft(http, **form):
@@ -50,7 +50,7 @@ def test_prices_are_of_sizes_that_fit_at_that_location(site, monkeypatch):
         Size(name="tiny", cpus=1, memory=512, prices={"fsn1": 1.0}),
     ]
     listed = Catalogue(sizes={size.name: size for size in sizes}, locations=frozenset(), images={}, currency="EUR")
-    monkeypatch.setattr(price_list, "price_list", lambda cloud: listed)
+    monkeypatch.setattr(fetch_cloud_prices, "price_list", lambda cloud: listed)
     prices = site.http.get("/specs/prices", params={"provider": "hcloud", "location": "fsn1", "size": "small"}).json()
     assert (prices["locations"], [each["name"] for each in prices["sizes"]]) == (["fsn1", "hel1"], ["small", "large"])
 

@@ -8,12 +8,12 @@ from sloth.config.load import load
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError, UsageError
 from sloth.fleet import ClusterInfo
-from sloth.model.options import Options
-from sloth.model.record import Record
-from sloth.runtime.spec import state_of
+from sloth.model.common_command_options import Options
+from sloth.model.saved_cluster_state import Record
+from sloth.runtime.load_spec_and_state import state_of
 from sloth.runtime.spec_location import remember_spec_location
-from sloth.web.login.team import configure_team
-from sloth.web.user_namespaces import _identify_rbac_subject
+from sloth.web.find_permitted_namespaces import _identify_rbac_subject
+from sloth.web.login.configure_team_mode import configure_team
 
 OIDC = {"issuer": "https://login.example.com", "clientId": "sloth"}
 CONTEXT = ClusterInfo("context", "context")

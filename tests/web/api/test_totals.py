@@ -2,13 +2,13 @@
 
 import pytest
 
-from sloth.kube.workloads.usage import Usage
-from sloth.testing import kube_logs
+from sloth.kube.workloads.cpu_memory_usage_tables import Usage
+from sloth.testing import fake_kube_pod_logs
 from sloth.web.graphs.chart_lines import sum_requests_and_limits
 from sloth.web.objects import pod_totals
 from tests.web.objects import CRASHING, RUNNING, C, config_map, owned_by, pod, set_status, template, workload
 
-COVERS = ("sloth/kube/workloads/usage.py",)
+COVERS = ("sloth/kube/workloads/cpu_memory_usage_tables.py",)
 
 RESOURCES = {"requests": {"cpu": "100m", "memory": "1Mi"}, "limits": {"memory": "2Mi"}}
 
@@ -69,7 +69,7 @@ def test_pods_of_other_workloads_with_the_same_labels_are_left_out(site, client,
     for name, (owner_kind, owner_name) in owners.items():
         made = pod(name, {"apiVersion": "apps/v1", "kind": owner_kind, "metadata": {"name": owner_name, "uid": name}})
         set_status(client, client.create(made), RUNNING if name == "own" else CRASHING)
-        kube_logs.write_log_lines(kube.state, name, "hello")
+        fake_kube_pod_logs.write_log_lines(kube.state, name, "hello")
     found = read(site, f"{kind}/web")
     assert (found["choice"]["names"], found["pods"], found["restarts"]) == (["own"], 1, 0)
     assert site.http.get(f"{C}/objects/{kind}/web/logs").text == "[own/app] hello\n"

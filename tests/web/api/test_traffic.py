@@ -6,12 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from sloth.node_setup.metrics_history import SCRIPT
+from sloth.node_setup.install_metrics_recorder import SCRIPT
 from tests import tools
 from tests.assistant.node import Node
 from tests.web.history import draw_traffic
 
-COVERS = ("sloth/web/graphs/traffic.py", "sloth/node_setup/files/history.sh", "sloth/node_setup/files/read-samples.sh")
+COVERS = (
+    "sloth/web/graphs/site_request_charts.py",
+    "sloth/node_setup/files/history.sh",
+    "sloth/node_setup/files/read-samples.sh",
+)
 
 SHOP, PARTIAL = "shop-web-http", "Without missing nodes"
 CHART = (

@@ -6,10 +6,10 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
+from sloth.testing.fake_kube_request_handlers import Reply
 from sloth.testing.kube import Fault
-from sloth.testing.kube_request_handlers import Reply
 from sloth.web import short_watches
-from sloth.web.overview import watched_lists
+from sloth.web.overview import watched_object_cache
 from tests.web.api.test_overview import C, deployment, node, pod
 from tests.web.overview import await_overview, put
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.usefixtures("hurry")
 
 @pytest.fixture(autouse=True)
 def _one_pod(client, monkeypatch):
-    monkeypatch.setattr(watched_lists, "GRACE", 600)  # for a busy machine
+    monkeypatch.setattr(watched_object_cache, "GRACE", 600)  # for a busy machine
     put(client, node("a"), deployment(), pod("one"))
 
 
@@ -70,7 +70,7 @@ def test_list_beyond_a_limit_is_read_from_the_server(site, kube, client, monkeyp
     over = threading.Event()
     replace_pod_watches(kube, monkeypatch, lambda: over.wait() and Reply(500, b"", {}))
     monkeypatch.setattr(short_watches, "OPEN_TIMEOUT", 600)
-    monkeypatch.setattr(watched_lists, limit, 0)
+    monkeypatch.setattr(watched_object_cache, limit, 0)
     await_pods(site, 1)
     put(client, pod("two"))
     await_pods(site, 2)

@@ -2,7 +2,7 @@
 
 import time
 
-from sloth.web.routes import watches
+from sloth.web.routes import watch_objects_sse
 from tests.web.churn import Churn
 from tests.web.rows import read_events
 from tests.web.site import code_of
@@ -11,7 +11,7 @@ PODS = "/clusters/test/watch/pods"
 
 
 def test_user_has_a_limited_number_of_watches(site, monkeypatch):
-    monkeypatch.setattr(watches, "MAX_WATCHES", 1)
+    monkeypatch.setattr(watch_objects_sse, "MAX_WATCHES", 1)
     with site.http.stream("GET", PODS):
         assert code_of(site.http.get(PODS)) == (429, "web/rate-limit")
     while site.http.get(PODS, params={"seconds": 0.01}).status_code != 200:  # when the server has seen the first one close

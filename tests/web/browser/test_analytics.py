@@ -10,7 +10,7 @@ from tests.web.chromium import check_screen
 
 
 def test_overview_leads_to_forecasts_and_a_suggestion_to_an_approval(demo, demo_kube, page, monkeypatch):
-    monkeypatch.setattr("sloth.fleet.plans.new_pods.STEADY", 0)
+    monkeypatch.setattr("sloth.fleet.plans.watch_new_pods.STEADY", 0)
     page.goto(demo.entry("/clusters/demo"))
     expect(page.get_by_text(re.compile(r"The disk of worker-1 is full in \d+ to \d+ days"))).to_be_visible()
     page.get_by_role("link", name="See the forecast").first.click()

@@ -9,8 +9,8 @@ from playwright.sync_api import expect
 from sloth.fleet import ClusterManager
 from sloth.kube import Client
 from sloth.model.spec import BackupSpec
-from sloth.testing import kube_logs
-from sloth.web.runs.operation_choices import StoredBackup
+from sloth.testing import fake_kube_pod_logs
+from sloth.web.runs.list_backups_addons_versions import StoredBackup
 from tests.web.application import serve_shop
 from tests.web.chromium import check_screen
 from tests.web.real.conftest import kube  # noqa: F401
@@ -57,7 +57,9 @@ def test_application_is_in_the_list_and_not_among_the_addons(shop, page, monkeyp
         StoredBackup(name="new", problem="damaged", volumes=[f"{name}/{name}-data"], **facts),
         StoredBackup(name="old", problem="", volumes=[f"{name}/{name}-db"], **facts),
     ]
-    monkeypatch.setattr("sloth.web.runs.operation_choices.read_backups", lambda *_: (backups, "a folder", BackupSpec()))
+    monkeypatch.setattr(
+        "sloth.web.runs.list_backups_addons_versions.read_backups", lambda *_: (backups, "a folder", BackupSpec())
+    )
     page.goto(shop.toys.site.entry("/clusters/demo/addons"))
     expect(page.get_by_role("button", name="Install: hello")).to_be_visible()
     expect(page.get_by_role("main")).not_to_contain_text(name)
@@ -153,7 +155,7 @@ def test_every_tab_of_the_demo_shows_something_and_text_stays_text(demo, demo_ku
     with Client(demo_kube.connection) as client:
         client.patch("configmaps", "store-deploys", {"data": {"journal": json.dumps({"deploys": [deploy]})}}, "store")
     with demo_kube.cluster.lock:
-        kube_logs.write_log_lines(demo_kube.cluster, "store-db-0", MARKUP, namespace="store", container="postgres")
+        fake_kube_pod_logs.write_log_lines(demo_kube.cluster, "store-db-0", MARKUP, namespace="store", container="postgres")
     page.goto(demo.entry("/clusters/demo/applications/store"))
     expect(page.get_by_text("Responds with 200")).to_be_visible()
     shown = {"Overview": "Requests", "Logs": MARKUP, "Variables": "LOG_LEVEL", "Versions": MARKUP, "Data": "store-db"}

@@ -6,7 +6,7 @@ import time
 from playwright.sync_api import expect
 
 from sloth.fleet import ClusterManager
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.testing.kube import TOKEN, FakeKube
 from tests.unit.fleet.world import add_node, save_record, write_kubeconfig
 from tests.web.chromium import check_screen

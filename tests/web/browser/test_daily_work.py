@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from tests.web import objects
 from tests.web.chromium import check_screen, open_page
 from tests.web.objects import C
@@ -36,7 +36,7 @@ def test_log_of_the_sick_container_stays_open_in_another_cluster(site, client, k
     statuses = [{**objects.RUNNING["containerStatuses"][0], "name": "proxy"}, *objects.CRASHING["containerStatuses"]]
     objects.set_status(client, client.create(pod), {**objects.CRASHING, "containerStatuses": statuses})
     record = '{"id": 12345678901234567891, "level": "error", "at": {"a": [1, "},"]}, "msg": "<b>no</b>"}'
-    kube_logs.write_log_lines(
+    fake_kube_pod_logs.write_log_lines(
         kube.state, name, "\x1b[31mone\x1b[0m \x1b[48;5;32;38;2;250;9;9mtwo\x1b[m\x1b[2K three", record, "{torn"
     )
     page.goto(site.entry(f"{C}/objects/pods/{name}?tab=logs"))
@@ -54,7 +54,7 @@ def test_log_of_the_sick_container_stays_open_in_another_cluster(site, client, k
     expect(dock).to_contain_text(record)
     dock.get_by_role("button", name="Fold").click()
     choose_cluster(page, OTHER)
-    kube_logs.write_log_lines(kube.state, name, "meanwhile")
+    fake_kube_pod_logs.write_log_lines(kube.state, name, "meanwhile")
     dock.get_by_role("button", name=f"Logs {name} test").click()
     expect(log).to_contain_text("meanwhile")
     page.get_by_role("button", name="Objects").click()
@@ -72,8 +72,8 @@ def test_log_of_the_sick_container_stays_open_in_another_cluster(site, client, k
 def test_older_lines_by_count_and_by_time_in_the_users_zone(site, client, kube, browser):
     client.create(objects.pod())
     for hour in (1, 2, 3):
-        kube_logs.write_log_lines(kube.state, "web-0", f"hour {hour}", at=datetime(2026, 1, 2, hour, tzinfo=UTC))
-    kube_logs.write_log_lines(kube.state, "web-0", *map(str, range(2000)))
+        fake_kube_pod_logs.write_log_lines(kube.state, "web-0", f"hour {hour}", at=datetime(2026, 1, 2, hour, tzinfo=UTC))
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", *map(str, range(2000)))
     with open_page(browser, timezone_id="Asia/Tokyo") as page:
         page.goto(site.entry(f"{C}/objects/pods/web-0?tab=logs"))
         lines = page.locator(".log span")
@@ -132,7 +132,7 @@ def test_files_of_one_name_from_several_folders_are_all_applied(site, client, pa
 
 def test_keys_scroll_a_log_in_the_dock_and_not_the_table_above(site, client, kube, page):
     client.create(objects.pod())
-    kube_logs.write_log_lines(kube.state, "web-0", *map(str, range(200)), r'{"msg": "\u001b[32mlast\u001b[0m"}')
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", *map(str, range(200)), r'{"msg": "\u001b[32mlast\u001b[0m"}')
     page.goto(site.entry(f"{C}/objects/pods/web-0?tab=logs"))
     page.get_by_role("button", name="Keep open").click()
     page.get_by_role("link", name="Pods", exact=True).click()

@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from sloth.fleet import ClusterManager
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from tests.web.browser.test_application import open_tab, press
 from tests.web.chromium import check_screen
 from tests.web.site import serve

@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from sloth.kube import Client
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from tests.kube.real import RealKube
 from tests.mirrored import find_newest
 from tests.tools import missing
@@ -51,8 +51,8 @@ def test_links_lead_from_a_workload_to_its_service_pod_and_node(demo, page):
 
 def test_restart_is_marked_in_the_followed_log_and_leads_to_the_earlier_one(site, client, kube, page):
     pod = objects.set_status(client, client.create(objects.pod()), objects.RUNNING)
-    kube_logs.write_log_lines(kube.state, "web-0", "before")
-    kube_logs.write_log_lines(kube.state, "web-0", "last words", previous=True)
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", "before")
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", "last words", previous=True)
     page.goto(site.entry("/clusters/test/objects/pods/web-0?tab=logs"))
     expect(page.get_by_role("log")).to_contain_text("before")
     end = {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}

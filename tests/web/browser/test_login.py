@@ -3,11 +3,11 @@
 import pytest
 from playwright.sync_api import expect
 
-from sloth.cli.browser import open_browser
+from sloth.cli.open_secret_url_in_browser import open_browser
 from sloth.kube import Client
-from sloth.node_setup.authentication import authentication_text
-from sloth.web.login.logins import Team
-from sloth.web.login.oidc_provider import Provider
+from sloth.node_setup.api_server_auth_config import authentication_text
+from sloth.web.login.identify_caller import Team
+from sloth.web.login.oidc_client import Provider
 from sloth.web.login.users import User
 from tests.kube.real import RealKube
 from tests.mirrored import find_newest
@@ -73,7 +73,7 @@ def test_dropped_read_is_repeated_but_a_dropped_change_is_not(site, page):
 
 def test_private_file_leads_to_the_page(site, page, monkeypatch):
     monkeypatch.setenv("BROWSER", "true")
-    monkeypatch.setattr("sloth.cli.browser._start_detached", lambda command: page.goto(command[-1]))
+    monkeypatch.setattr("sloth.cli.open_secret_url_in_browser._start_detached", lambda command: page.goto(command[-1]))
     with open_browser(site.entry("/account"), wait=False):
         expect(page.get_by_role("heading", name="Another browser")).to_be_visible()
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import yaml
 from playwright.sync_api import expect
 
-from sloth.testing import kube_logs
+from sloth.testing import fake_kube_pod_logs
 from tests.kube.losses.objects import writer
 from tests.search.objects.changes import DISK, make_stateful_set, owned_by
 from tests.search.objects.cluster import make
@@ -87,7 +87,7 @@ def test_text_of_a_cluster_stays_text_and_a_deleted_pod_says_so(site, client, ku
     pod = client.create(objects.pod(owner=client.create(objects.workload("StatefulSet")), image=MARKUP))
     objects.set_status(client, pod, objects.CRASHING)
     client.create(objects.event(pod, "BackOff", MARKUP))
-    kube_logs.write_log_lines(kube.state, "web-0", f"fatal: {MARKUP}", previous=True)
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", f"fatal: {MARKUP}", previous=True)
     page.goto(site.entry("/clusters/test/objects/pods/web-0"))
     causes = page.get_by_role("list", name="Why it is not healthy")
     expect(causes).to_contain_text("exit code 3")
@@ -98,7 +98,7 @@ def test_text_of_a_cluster_stays_text_and_a_deleted_pod_says_so(site, client, ku
     expect(page.get_by_role("cell", name=MARKUP)).to_be_visible()
 
     page.get_by_role("link", name="Logs").click()
-    kube_logs.write_log_lines(kube.state, "web-0", "plain", MARKUP)
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", "plain", MARKUP)
     expect(page.get_by_role("log")).to_contain_text("plain")
     page.get_by_role("searchbox", name="Filter lines").fill("IMG")
     expect(page.get_by_role("log").locator("span")).to_have_text([MARKUP])
@@ -113,12 +113,12 @@ def test_text_of_a_cluster_stays_text_and_a_deleted_pod_says_so(site, client, ku
 
 def test_log_is_live_again_when_the_cluster_is_back(site, client, kube, page):
     client.create(objects.pod())
-    kube_logs.write_log_lines(kube.state, "web-0", "before")
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", "before")
     page.goto(site.entry("/clusters/test/objects/pods/web-0?tab=logs"))
     lines = page.get_by_role("log").locator("span")
     expect(lines).to_have_text(["before"])
     kube.restart(lambda: expect(page.get_by_role("region", name="Logs").get_by_role("alert")).to_contain_text("kube/unreachable"))
-    kube_logs.write_log_lines(kube.state, "web-0", "after")
+    fake_kube_pod_logs.write_log_lines(kube.state, "web-0", "after")
     expect(lines).to_have_text(["before", "after"])
     expect(page.get_by_role("alert")).to_have_count(0)
 

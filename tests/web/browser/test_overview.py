@@ -6,7 +6,7 @@ from dataclasses import asdict, replace
 
 from playwright.sync_api import expect
 
-from sloth.health.probe import build_probe_result
+from sloth.health.machine_readable_result import build_probe_result
 from sloth.kube import Client
 from sloth.testing.kube import Fault
 from tests.unit.health.views import healthy_view, told

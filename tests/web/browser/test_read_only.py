@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from sloth.fleet import ClusterManager
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.testing.kube import TOKEN
 from sloth.web.demo import start_demo
 from tests.web.browser.test_assistant import enter, open_assistant

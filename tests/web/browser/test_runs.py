@@ -141,7 +141,7 @@ def test_demo_shows_the_spec_and_creates_nothing(demo, page):
 def test_backups_show_their_volumes_the_answer_of_status_and_the_last_drill(monkeypatch, tmp_path, page):
     with serve_toys(monkeypatch, tmp_path) as toys:
         shop, state = Shop(tmp_path / "shop", "demo"), toys.world.state
-        for module in ("sloth.backup.recent", "sloth.runtime.backup_location"):
+        for module in ("sloth.backup.read_newest_for_status", "sloth.runtime.open_backup_location"):
             monkeypatch.setattr(f"{module}.open_backup_location", lambda *_: shop.place)
         name = shop.store(1)
         shop.store(2, with_claim=False)

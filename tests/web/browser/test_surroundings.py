@@ -12,9 +12,9 @@ from playwright.sync_api import expect
 
 from sloth.fleet import ClusterManager
 from sloth.kube import Client
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.secret import Secret
-from sloth.web.login.logins import Logins
+from sloth.web.login.identify_caller import Logins
 from sloth.web.login.users import User
 from tests.ports import free_port
 from tests.web.chromium import check_screen, open_page

@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from sloth.kube import Client
-from sloth.testing.kube_request_handlers import Reply
+from sloth.testing.fake_kube_request_handlers import Reply
 from tests.web.browser.test_assistant import enter, open_assistant
 from tests.web.browser.test_tables import list_column
 from tests.web.chromium import check_screen

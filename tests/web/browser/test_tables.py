@@ -2,7 +2,7 @@
 
 from playwright.sync_api import expect
 
-from sloth.testing.kube_request_handlers import Reply
+from sloth.testing.fake_kube_request_handlers import Reply
 from tests.web.chromium import check_screen
 from tests.web.churn import Churn, list_restarts
 

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import expect
 
-from sloth.artifacts.oci_archive import write_image
+from sloth.artifacts.write_oci_archive import write_image
 from tests import tools
 from tests.e2e.cluster import Bed, eventually
 from tests.e2e.postgres_image import write_official_archive

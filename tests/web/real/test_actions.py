@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.kube.workloads.templates import RESTRICTED
+from sloth.kube.workloads.build_job_and_debug_container import RESTRICTED
 from tests.web.real.test_tables import create
 from tests.web.real.world import bind
 from tests.web.site import code_of, manage, serve

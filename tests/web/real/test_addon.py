@@ -7,18 +7,18 @@ import httpx2
 import pytest
 import yaml
 
-from sloth.addon_manager.selection import chosen
+from sloth.addon_manager.select_and_order_addons import chosen
 from sloth.config.load import load, load_recorded_spec
 from sloth.config.starter_specs import render_starter_spec
 from sloth.errors import ConfigError
 from sloth.kube import Client
 from sloth.kube.wire import JSON, Request, dumps
-from sloth.model.artifact import Delivery
-from sloth.model.options import Options
-from sloth.node_setup.authentication import authentication_text
-from sloth.web.login.logins import Logins, Team
-from sloth.web.login.oidc_provider import Provider
-from sloth.web.login.store import get_ui_directory
+from sloth.model.common_command_options import Options
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.node_setup.api_server_auth_config import authentication_text
+from sloth.web.login.identify_caller import Logins, Team
+from sloth.web.login.oidc_client import Provider
+from sloth.web.login.user_session_database import get_ui_directory
 from sloth.web.login.users import User
 from tests.kube.real import RealKube
 from tests.web.process import launch

@@ -9,10 +9,10 @@ from itertools import product
 import pytest
 from typer.testing import CliRunner
 
-from sloth.assistant.diagnosis import other_kinds
+from sloth.assistant.diagnosis import list_other_unhealthy_objects
 from sloth.cli.main import app
 from sloth.health import system_pods
-from sloth.health.cluster_view import PODS
+from sloth.health.rule_input_types import PODS
 from sloth.kube import Client
 from sloth.kube.workloads.object_health import summarize_state
 from sloth.model.severity import Severity
@@ -160,7 +160,7 @@ def test_a_failed_backup_is_no_healthy_cluster_for_programs(site, add):
 
 
 def test_survey_that_is_cut_short_is_not_called_healthy(site, monkeypatch):
-    monkeypatch.setattr(other_kinds, "_SECONDS", 0)
+    monkeypatch.setattr(list_other_unhealthy_objects, "_SECONDS", 0)
     [problem] = await_overview(site.http, C)["problems"]
     assert (problem["code"], problem["severity"]) == ("not-read", "unknown")
     text = site.http.post(f"{C}/ask", json={"text": "what is wrong"}).json()["text"]

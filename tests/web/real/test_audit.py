@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.web.routes import changes, object_details, objects, rollouts
+from sloth.web.routes import apply_edit_undo, object_details, objects, rollouts
 from tests.web.objects import C, config_map, revision, workload
 from tests.web.site import code_of, manage, serve
 
@@ -59,7 +59,7 @@ def test_every_changing_route_writes_the_name_of_the_user(log_in, client):
         ),
         "apply_plan": lambda: http.post(f"{C}/plans/{last['digest']}/apply"),
     }
-    routes = [route for module in (objects, object_details, rollouts, changes) for route in module.router.routes]
+    routes = [route for module in (objects, object_details, rollouts, apply_edit_undo) for route in module.router.routes]
     assert set(calls) == {route.name for route in routes if route.methods != {"GET"}}
     seen = 0
     for name, call in calls.items():

@@ -7,7 +7,7 @@ import json
 import pytest
 import yaml
 
-from sloth.fleet.changes.history import KEPT_CHANGES
+from sloth.fleet.changes.undo_history import KEPT_CHANGES
 from sloth.kube import Client
 from tests.web.objects import C, config_map, secret, set_status, workload
 from tests.web.site import code_of, manage, serve

@@ -11,8 +11,8 @@ import yaml
 from playwright.sync_api import expect
 
 from sloth.kube import Client
-from sloth.kube.well_known import LAST_APPLIED
-from sloth.runtime.programs.environment import grant_access
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
+from sloth.runtime.programs.grant_cluster_access import grant_access
 from tests.kube.conftest import kubectl_path  # noqa: F401
 from tests.kube.real import RealKube
 from tests.web.chromium import check_screen, launch, open_page

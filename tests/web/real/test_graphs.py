@@ -1,7 +1,7 @@
 """Who sees which history, with a real API server's RBAC as the judge."""
 
 from sloth.fleet import ClusterManager
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from tests.web.history import attach_nodes, read_lines, record_nodes
 from tests.web.real.world import CLOSED, OWN, populate
 from tests.web.site import serve

@@ -10,11 +10,11 @@ import pytest
 import yaml
 from playwright.sync_api import expect
 
-from sloth.addon_manager.helm_storage import unpack_release
-from sloth.addon_manager.render import LABEL
-from sloth.fleet.changes.merge import strip_server_fields
+from sloth.addon_manager.decode_helm_release_secrets import unpack_release
+from sloth.addon_manager.render_manifest_templates import LABEL
+from sloth.fleet.changes.three_way_merge import strip_server_fields
 from sloth.fleet.helm import dry_run, rollback
-from sloth.runtime.programs.environment import grant_access
+from sloth.runtime.programs.grant_cluster_access import grant_access
 from tests.kube.addons.helm import helm as find_helm
 from tests.kube.losses.objects import writer
 from tests.search.objects.changes import DISK

@@ -10,9 +10,9 @@ from urllib.parse import unquote
 import pytest
 
 from sloth.model.secret import known_values
-from sloth.web.login.grant import Grant, GrantEnded
-from sloth.web.login.logins import Team
-from sloth.web.login.oidc_provider import Provider
+from sloth.web.login.identify_caller import Team
+from sloth.web.login.oidc_client import Provider
+from sloth.web.login.oidc_grant_types import Grant, GrantEnded
 from tests.web.provider import start_provider
 from tests.web.site import code_of, manage, serve
 from tests.web.tab import Closed, Tab

@@ -7,8 +7,8 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app
 from sloth.kube import AsyncClient
-from sloth.model.options import Options
-from sloth.runtime.clusters import Fleet
+from sloth.model.common_command_options import Options
+from sloth.runtime.list_and_connect_clusters import Fleet
 from tests.web import objects
 from tests.web.overview import await_overview, put, subjects
 from tests.web.site import code_of, manage, serve

@@ -10,8 +10,8 @@ from sloth.errors import UsageError
 from sloth.kube.plain_table import align_columns
 from sloth.kube.plain_table import format_cell as clean
 from sloth.kube.wire import Object
-from sloth.kube.workloads.jsonpath import Part, format_value, parse_relaxed_path
-from sloth.kube.workloads.jsonpath_walk import evaluate_path
+from sloth.kube.workloads.evaluate_jsonpath import evaluate_path
+from sloth.kube.workloads.jsonpath_template_renderer import Part, format_value, parse_relaxed_path
 
 
 def parse_columns(text: str) -> list[tuple[str, tuple[Part, ...]]]:

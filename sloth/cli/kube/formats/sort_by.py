@@ -11,8 +11,8 @@ from typing import Any, TypeVar
 
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.kube.workloads.jsonpath import parse_relaxed_path
-from sloth.kube.workloads.jsonpath_walk import evaluate_path
+from sloth.kube.workloads.evaluate_jsonpath import evaluate_path
+from sloth.kube.workloads.jsonpath_template_renderer import parse_relaxed_path
 from sloth.kube.workloads.quantity import is_quantity, parse_quantity
 
 T = TypeVar("T")

@@ -11,9 +11,9 @@ from typing import Any
 
 import msgspec
 
-from sloth.kube.api import EVERY, Select
 from sloth.kube.resource import Resource
 from sloth.kube.retry import DEFAULT, Policy
+from sloth.kube.selectors_patches_and_pages import EVERY, Select
 from sloth.kube.watch import Event, Follow, Relist, Watch
 from sloth.kube.wire import TABLE, Object, Pause
 

@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from sloth.cli.kube.arguments import Option, verb
-from sloth.cli.kube.checks import split_commas
-from sloth.cli.kube.target import KubeTarget
-from sloth.model.options import Outcome
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, verb
+from sloth.cli.kube.validate_argument_values import split_commas
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube.resource import Resource

@@ -8,27 +8,27 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
 from sloth.cli.kube.durations import build_wait_option, parse_seconds
 from sloth.cli.kube.manifest_sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
-from sloth.cli.kube.printing import Results, with_errors
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.report_changed_objects import Results, with_errors
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.write_options import WriteOptions, set_validation
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError, flat
 from sloth.kube.applying.data_loss_consent import refuse_recreation_losses
-from sloth.kube.applying.proposal import Proposal
-from sloth.model import flags
-from sloth.model.options import Outcome
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.model import shared_cli_flag_names
+from sloth.model.common_command_options import Outcome
 from sloth.model.text_formatting import pluralize
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.manifests import Manifest
-    from sloth.kube.applying.plan import ApplySet, Plan
+    from sloth.kube.applying.parse_manifests import Manifest
     from sloth.kube.applying.plan_file import SavedPlan
-    from sloth.manifests.secret_encryption import KeySeal
-    from sloth.manifests.sources import Sources
+    from sloth.kube.applying.plan_types import ApplySet, Plan
+    from sloth.manifests.encrypt_history_secrets import KeySeal
+    from sloth.manifests.read_apply_sources import Sources
 
 PlanFile = Annotated[Path | None, Argument("PLAN", "A plan saved by `diff --out`, instead of manifests.")]
 SetName = Annotated[str, Option("--set", help="Record the objects as a set of this name, for --prune, history and rollback.")]
@@ -36,7 +36,9 @@ Force = Annotated[bool, Option("--force-conflicts", help="Take ownership of fiel
 Recreate = Annotated[
     bool, Option("--recreate", "--force", help="Delete and recreate objects whose change is to an immutable field.")
 ]
-AllowDataLoss = Annotated[bool, Option(*flags.DATA_LOSS, help="Let --recreate destroy the data that the plan names.")]
+AllowDataLoss = Annotated[
+    bool, Option(*shared_cli_flag_names.DATA_LOSS, help="Let --recreate destroy the data that the plan names.")
+]
 Prune = Annotated[
     bool, Option("--prune", help="Delete objects that are no longer in the set, or that --selector or --all finds beside these.")
 ]
@@ -63,7 +65,7 @@ TakeOver = Annotated[
 Labels = Annotated[str, Option("--selector", "-l", help="Only objects with these labels: app=web.")]
 # Apply is always on the server's side; scripts written for kubectl have the option.
 ServerSide = Annotated[bool | None, Option("--server-side", hidden=True)]
-Yes = Annotated[bool, Option(*flags.YES, help="Do not ask before objects are deleted or recreated.")]
+Yes = Annotated[bool, Option(*shared_cli_flag_names.YES, help="Do not ask before objects are deleted or recreated.")]
 
 _ACTIONS = {"create": "created", "change": "configured", "recreate": "configured", "same": "unchanged"}
 # The server shares itself out fairly (API Priority and Fairness), and says 429 when it is too much: nothing is held back here.
@@ -159,7 +161,7 @@ class How:
     def plan(self, target: KubeTarget, client: Client, sources: Sources, *, at_once: bool = False) -> Plan:
         """Return the plan for applying `sources`. Raises SlothError."""
         from sloth.cli.kube.pruning import find_prunable
-        from sloth.kube.applying.manifests import prepare_for_apply
+        from sloth.kube.applying.parse_manifests import prepare_for_apply
 
         found = require_objects(filter_by_labels(read_manifests(target, sources), self.labels), "apply")
         found = [prepare_for_apply(replace(each, object=self.writing.annotate(target, each.object))) for each in found]
@@ -172,7 +174,7 @@ class How:
 
     def chosen(self, namespace: str) -> ApplySet | None:
         """Return the ApplySet that `--set` names, or None."""
-        from sloth.kube.applying.plan import ApplySet
+        from sloth.kube.applying.plan_types import ApplySet
 
         return ApplySet(self.set_name, namespace, self.prune, self.guarded) if self.set_name else None
 
@@ -196,7 +198,7 @@ def plan_manifests(
 
 def show_plan(target: KubeTarget, sources: Sources, how: How, out: Path | None = None) -> Outcome:
     """Show the plan, and save it if asked to. Raises SlothError."""
-    from sloth.cli.kube.plan_text import format_apply_plan
+    from sloth.cli.kube.format_apply_plan import format_apply_plan
     from sloth.kube.applying.plan_file import SavedPlan
 
     if out is not None and target.label:
@@ -234,8 +236,8 @@ def _save_plan(target: KubeTarget, out: Path, saved: SavedPlan) -> str:
 
 def load_secret_seal(target: KubeTarget) -> KeySeal:
     """The key that encrypts values of Secrets."""
-    from sloth.files.paths import data_dir
-    from sloth.manifests.secret_encryption import KeySeal
+    from sloth.files.data_and_cache_directories import data_dir
+    from sloth.manifests.encrypt_history_secrets import KeySeal
 
     return KeySeal(data_dir(target.options.state_dir))
 
@@ -270,8 +272,8 @@ def apply_saved_plan(target: KubeTarget, path: Path, sources: Sources, how: How,
 
 def confirm_and_apply(target: KubeTarget, client: Client, proposal: Proposal, how: How, *, yes: bool, wait: float) -> Outcome:
     """Ask before deletions, apply the plan, record it and wait. The plan goes to stderr, kubectl's lines to stdout."""
+    from sloth.cli.kube.format_apply_plan import format_apply_plan
     from sloth.cli.kube.network_policy_warning import warn_unenforced_policies
-    from sloth.cli.kube.plan_text import format_apply_plan
 
     plan, writing, results = proposal.plan, how.writing, how.writing.results(target)
     gone = [each for each in plan.changes if each.action in ("delete", "recreate")]

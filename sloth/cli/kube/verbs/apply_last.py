@@ -5,19 +5,19 @@ from __future__ import annotations
 import json
 from typing import Annotated, Literal
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.printing import Printing, Results, name_of
-from sloth.cli.kube.selection import Filenames, Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
+from sloth.cli.kube.report_changed_objects import Printing, Results, name_of
+from sloth.cli.kube.select_objects import Filenames, Selected, Selection
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.write_options import DryRun, patch_object, with_last_applied
 from sloth.errors import KubernetesError
 from sloth.kube.applying.field_takeover import list_manager_entries
-from sloth.kube.applying.managed_fields import extract_fields
+from sloth.kube.applying.managed_field_set_operations import extract_fields
 from sloth.kube.merge_patch import apply_merge_patch
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 # Not sloth's usual name: the next apply takes over all fields of whoever has written the annotation.
 _MANAGER = "sloth-last-applied"

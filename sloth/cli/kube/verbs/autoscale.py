@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
-from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.manifest_sources import require_objects
-from sloth.cli.kube.selection import Filenames, Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.select_objects import Filenames, Selected, Selection
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.write_options import Creating
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/NAME...")]
 _HINT = "sloth kube autoscale --help"

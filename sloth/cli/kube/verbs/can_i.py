@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.printing import Printing
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
+from sloth.cli.kube.report_changed_objects import Printing
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.errors import UsageError
 from sloth.kube.resource import Resource
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -124,7 +124,7 @@ def list_permissions(target: KubeTarget, *, head: bool = True) -> Outcome:
     """List all of the user's permissions in the namespace. Raises SlothError."""
     from sloth.cli.kube.multi_cluster import build_table_outcome
     from sloth.kube.plain_table import format_cell
-    from sloth.kube.workloads.permissions import build_permission_rows
+    from sloth.kube.workloads.parse_user_permissions import build_permission_rows
 
     with target.client() as client:
         found = client.rights()

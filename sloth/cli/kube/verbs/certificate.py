@@ -5,14 +5,14 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.printing import Printing, Results, name_of
-from sloth.cli.kube.selection import Filenames, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import GROUPS, Argument, Option, verb
+from sloth.cli.kube.report_changed_objects import Printing, Results, name_of
+from sloth.cli.kube.select_objects import Filenames, Selection
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.errors import KubernetesError
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

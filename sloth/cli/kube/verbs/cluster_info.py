@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from sloth.cli.kube.arguments import verb
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import verb
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 from sloth.model.text_formatting import make_printable
 
 

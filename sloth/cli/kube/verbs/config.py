@@ -6,12 +6,12 @@ import base64
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
-from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.kubeconfig_entries import Entry, edit_kubeconfig_file, load_kubeconfig
-from sloth.cli.kube.printing import Printing
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import GROUPS, Argument, Option, verb
+from sloth.cli.kube.edit_kubeconfig_entries import Entry, edit_kubeconfig_file, load_kubeconfig
+from sloth.cli.kube.report_changed_objects import Printing
 from sloth.errors import UsageError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube.kubeconfig import Kubeconfig

@@ -10,13 +10,13 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.checks import read_file, refuse_if, split_commas
-from sloth.cli.kube.kubeconfig_entries import Entry, edit_kubeconfig_file, load_kubeconfig
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.edit_kubeconfig_entries import Entry, edit_kubeconfig_file, load_kubeconfig
+from sloth.cli.kube.validate_argument_values import read_file, refuse_if, split_commas
 from sloth.cli.kube.verbs.label import split_changes
 from sloth.errors import UsageError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 from sloth.model.text_formatting import make_printable
 
 _MANY = list[str] | None

@@ -9,10 +9,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
 from sloth.errors import ConnectError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 from sloth.model.text_formatting import pluralize
 
 if TYPE_CHECKING:

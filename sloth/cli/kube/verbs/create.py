@@ -10,21 +10,21 @@ import re
 from dataclasses import replace
 from typing import Annotated, Literal
 
-from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import GROUPS, Argument, Option, verb
 from sloth.cli.kube.durations import parse_seconds
 from sloth.cli.kube.manifest_sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
-from sloth.cli.kube.printing import Printing, name_of
-from sloth.cli.kube.raw import Raw, send_raw
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.report_changed_objects import Printing, name_of
+from sloth.cli.kube.send_raw_api_request import Raw, send_raw
+from sloth.cli.kube.validate_argument_values import parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.verbs.edit import Editor, edit_manifest
 from sloth.cli.kube.write_options import Creating
-from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.parse_manifests import Manifest, strip_stored_metadata
 from sloth.kube.builtin_kinds import BUILTIN
 from sloth.kube.label_selectors import parse_selector
 from sloth.kube.resource import match
 from sloth.kube.wire import JSON, Object, Request, dumps
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 Name = Annotated[str, Argument("NAME", "Name of the new object.")]
 Hard = Annotated[str, Option("--hard", metavar="cpu=4,pods=20", help="The limits.")]

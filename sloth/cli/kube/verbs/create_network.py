@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from typing import Annotated
 
-from sloth.cli.kube.arguments import GROUPS, Option, verb
-from sloth.cli.kube.checks import parse_pairs, split_commas
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import GROUPS, Option, verb
+from sloth.cli.kube.validate_argument_values import parse_pairs, split_commas
 from sloth.cli.kube.verbs.create import Name, create_objects
 from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 Tcp = Annotated[list[str] | None, Option("--tcp", metavar="PORT[:TARGET]", help="Port, and that of the pods; repeatable.")]
 ClusterIp = Annotated[str, Option("--clusterip", metavar="ADDRESS", help="Fixed cluster IP, or None for a headless service.")]

@@ -7,14 +7,14 @@ from typing import Annotated
 
 import msgspec
 
-from sloth.cli.kube.arguments import Option, OptionGroup, verb
-from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, OptionGroup, verb
+from sloth.cli.kube.validate_argument_values import parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.verbs.create import Name, create_objects
 from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 _MANY = list[str] | None
 _API = "rbac.authorization.k8s.io"

@@ -6,15 +6,15 @@ import re
 import secrets
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
-from sloth.cli.kube.checks import split_commas
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, parse_non_negative_int, verb
+from sloth.cli.kube.validate_argument_values import split_commas
 from sloth.cli.kube.verbs.create import Name, create_objects
 from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.kube.workloads.templates import build_job
-from sloth.model.options import Outcome
+from sloth.kube.workloads.build_job_and_debug_container import build_job
+from sloth.model.common_command_options import Outcome
 
 Command = Annotated[list[str] | None, Argument("-- COMMAND", "The command and its arguments, after `--`.")]
 Images = Annotated[list[str], Option("--image", metavar="IMAGE", help="Image; repeat it for a container each.")]

@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.checks import check_image, parse_pairs, read_file, refuse_if, split_commas
-from sloth.cli.kube.printing import Results, name_of
-from sloth.cli.kube.selection import Filenames, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.report_changed_objects import Results, name_of
+from sloth.cli.kube.select_objects import Filenames, Selection
+from sloth.cli.kube.validate_argument_values import check_image, parse_pairs, read_file, refuse_if, split_commas
 from sloth.cli.kube.verbs.exec import Attaching
 from sloth.cli.kube.verbs.patch import apply_patch, parse_patch
 from sloth.cli.kube.verbs.run import Env, Pull
 from sloth.kube.wire import Object
-from sloth.kube.workloads.templates import RESTRICTED, build_debug_patch
-from sloth.model.options import Outcome
+from sloth.kube.workloads.build_job_and_debug_container import RESTRICTED, build_debug_patch
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

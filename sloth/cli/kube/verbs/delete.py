@@ -10,24 +10,24 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
 from sloth.cli.kube.durations import build_wait_option, parse_seconds, parse_whole_seconds
-from sloth.cli.kube.printing import Printing, Results, format_kind, name_of
-from sloth.cli.kube.raw import Raw, send_raw
-from sloth.cli.kube.selection import Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.report_changed_objects import Printing, Results, format_kind, name_of
+from sloth.cli.kube.select_objects import Selected, Selection
+from sloth.cli.kube.send_raw_api_request import Raw, send_raw
 from sloth.cli.kube.write_options import ServerDryRun
 from sloth.errors import SlothError, UsageError
-from sloth.kube.api import Propagation
 from sloth.kube.faults import ApiError
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.losses.requests import describe_unreadable
+from sloth.kube.losses.find_api_request_losses import describe_unreadable
+from sloth.kube.selectors_patches_and_pages import Propagation
 from sloth.kube.threads import outcomes
-from sloth.kube.well_known import KINDS_WITH_CONTENT
+from sloth.kube.well_known_annotations_kinds import KINDS_WITH_CONTENT
 from sloth.kube.wire import Object
 from sloth.kube.workloads.deleting import How, Target
-from sloth.model import flags
-from sloth.model.options import Outcome
+from sloth.model import shared_cli_flag_names
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -102,7 +102,7 @@ def delete(
     selection: Selection,
     deleting: Deleting,
     raw: Raw = "",
-    yes: Annotated[bool, Option(*flags.YES, help="Do not ask for confirmation.")] = False,
+    yes: Annotated[bool, Option(*shared_cli_flag_names.YES, help="Do not ask for confirmation.")] = False,
 ) -> Outcome:
     """Delete objects. Asks first for many objects, selectors and namespaces."""
     if raw:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.printing import Results, with_errors
-from sloth.cli.kube.selection import Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
+from sloth.cli.kube.report_changed_objects import Results, with_errors
+from sloth.cli.kube.select_objects import Selected, Selection
 from sloth.kube.faults import ApiError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

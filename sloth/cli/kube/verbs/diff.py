@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Option, verb
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, verb
 from sloth.cli.kube.manifest_sources import ManifestOptions
-from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.apply import (
     Allowlist,
     Every,
@@ -24,7 +24,7 @@ from sloth.cli.kube.verbs.apply import (
     show_plan,
 )
 from sloth.cli.kube.write_options import Validate, WriteOptions
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 Out = Annotated[Path | None, Option("--out", help="Save the plan to this file, for `apply FILE`.")]
 

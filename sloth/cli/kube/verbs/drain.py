@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
 from sloth.cli.kube.durations import WEEK, parse_seconds, parse_whole_seconds
-from sloth.cli.kube.printing import Results
-from sloth.cli.kube.selection import parse_targets
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.report_changed_objects import Results
+from sloth.cli.kube.select_objects import parse_targets
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.write_options import ServerDryRun
 from sloth.errors import KubernetesError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

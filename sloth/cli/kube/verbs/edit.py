@@ -14,15 +14,15 @@ from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.printing import name_of
-from sloth.cli.kube.selection import Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.report_changed_objects import name_of
+from sloth.cli.kube.select_objects import Selection
 from sloth.cli.kube.write_options import Creating, with_last_applied
 from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.kube.merge_patch import create_merge_patch, find_patch_conflicts
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -82,7 +82,7 @@ def edit_manifest(item: Object, editor: Editor, say: Callable[[str], None]) -> I
 
     Raises UsageError.
     """
-    from sloth.files.yaml_writer import yaml_text
+    from sloth.files.go_safe_yaml_writer import yaml_text
 
     text = yaml_text(item)
     with _temporary_edit_file("manifest.yaml", text, say) as path:
@@ -115,7 +115,7 @@ class _Session:
         Raises SlothError.
         """
         from sloth.cli.kube.formats.json_yaml import without_managed_fields
-        from sloth.files.yaml_writer import yaml_text
+        from sloth.files.go_safe_yaml_writer import yaml_text
 
         kind, meta = f"{item['apiVersion']}/{item['kind']}", item["metadata"]
         before = without_managed_fields(self._fetch_object(kind, meta) if self.part else item)
@@ -198,7 +198,7 @@ def _without_comments(text: str) -> str:
 
 
 def _parse_single_object(text: str) -> Object:
-    from sloth.kube.applying.manifests import parse_manifests
+    from sloth.kube.applying.parse_manifests import parse_manifests
 
     found = parse_manifests([("your change", text.encode())], need_names=False)
     if len(found) != 1:

@@ -6,21 +6,21 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Option, verb
-from sloth.cli.kube.checks import refuse_if, split_commas
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, verb
 from sloth.cli.kube.formats.json_yaml import without_managed_fields
-from sloth.cli.kube.printing import Printing
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.report_changed_objects import Printing
+from sloth.cli.kube.validate_argument_values import refuse_if, split_commas
 from sloth.errors import UsageError
-from sloth.model.options import Outcome
-from sloth.runtime.run_command import show_outcome
+from sloth.model.common_command_options import Outcome
+from sloth.runtime.execute_and_print_outcome import show_outcome
 
 if TYPE_CHECKING:
     import threading
 
     from sloth.kube import Client
     from sloth.kube.wire import Object
-    from sloth.kube.workloads.events import EventSubject
+    from sloth.kube.workloads.filter_and_format_events import EventSubject
 
 For = Annotated[str, Option("--for", help="Events of this object only: KIND/NAME.")]
 Types = Annotated[list[str] | None, Option("--types", help="Events of these types only: Warning, or Normal,Warning.")]
@@ -83,7 +83,7 @@ def show_events(target: KubeTarget, wanted: EventQuery) -> Outcome:
 
 
 def _resolve_involved_object(client: Client, wanted: EventQuery) -> EventSubject | None:
-    from sloth.kube.workloads.events import EventSubject
+    from sloth.kube.workloads.filter_and_format_events import EventSubject
 
     if not wanted.about:
         return None
@@ -104,7 +104,7 @@ def build_event_rows(found: Sequence[Object], namespace: str) -> list[list[str]]
     from datetime import UTC, datetime
 
     from sloth.kube.plain_table import format_cell
-    from sloth.kube.workloads.events import EVENT_COLUMNS, format_event_row
+    from sloth.kube.workloads.filter_and_format_events import EVENT_COLUMNS, format_event_row
 
     now, spaces = datetime.now(UTC), bool(namespace)
     return [(["NAMESPACE"] if spaces else []) + EVENT_COLUMNS] + [
@@ -114,7 +114,7 @@ def build_event_rows(found: Sequence[Object], namespace: str) -> list[list[str]]
 
 def follow_events(target: KubeTarget, wanted: EventQuery, stop: threading.Event | None = None) -> Outcome:
     """Print the existing events, then each new event as it arrives, until Ctrl-C or `stop`. Raises SlothError."""
-    from sloth.kube.workloads.events import wanted as of_types
+    from sloth.kube.workloads.filter_and_format_events import wanted as of_types
 
     with target.client() as client:
         about = _resolve_involved_object(client, wanted)

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
 from sloth.cli.kube.durations import DEFAULT_WAIT, parse_seconds
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.verbs.logs import LogSelection, PodTimeout, print_logs, wait_for_pods
 from sloth.errors import SlothError
 from sloth.kube.faults import ApiError
 from sloth.kube.wire import Object
 from sloth.kube.workloads.log_lines import LogOptions
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -6,14 +6,14 @@ import textwrap
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Annotated, Any
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
 from sloth.errors import KubernetesError, UsageError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.kube.applying.schemas import Schema
+    from sloth.kube.applying.openapi_schemas import Schema
     from sloth.kube.resource import Resource
 
 Field = Annotated[str, Argument("KIND[.FIELD]", "Kind, or a field of it: pods, deployment.spec.strategy.")]
@@ -72,7 +72,7 @@ def _fetch_schema(client: Client, kind: Resource) -> Schema:
     """Fetch the kind's OpenAPI schema with its descriptions. Raises KubernetesError if the server publishes none."""
     from urllib.parse import parse_qsl, urlsplit
 
-    from sloth.kube.applying.schemas import Schema
+    from sloth.kube.applying.openapi_schemas import Schema
 
     group = f"apis/{kind.api_version}" if kind.group else f"api/{kind.api_version}"
     url = str(((_fetch_json(client, "/openapi/v3").get("paths") or {}).get(group) or {}).get("serverRelativeURL", ""))

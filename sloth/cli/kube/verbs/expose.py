@@ -7,16 +7,16 @@ from typing import Annotated, Literal
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
-from sloth.cli.kube.printing import name_of
-from sloth.cli.kube.selection import Every, Everywhere, Fields, Filenames, Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.report_changed_objects import name_of
+from sloth.cli.kube.select_objects import Every, Everywhere, Fields, Filenames, Selected, Selection
+from sloth.cli.kube.validate_argument_values import parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.verbs.patch import Overrides
 from sloth.cli.kube.write_options import Creating
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "Deployment, pod, service or another owner of pods.")]
 _HINT = "sloth kube expose --help"

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
-from sloth.cli.kube.checks import refuse_if, split_commas
-from sloth.cli.kube.get_query import Question, get_objects
-from sloth.cli.kube.output import TABLES
-from sloth.cli.kube.printing import MissingKeys, output_format
-from sloth.cli.kube.raw import send_raw
-from sloth.cli.kube.selection import Filenames, Selection
-from sloth.cli.kube.target import Clusters, KubeTarget
-from sloth.kube.api import Select
-from sloth.model.options import Outcome
+from sloth.cli.kube.choose_output_renderer import TABLES
+from sloth.cli.kube.cluster_and_user_options import Clusters, KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, parse_non_negative_int, verb
+from sloth.cli.kube.get_in_one_cluster import Question, get_objects
+from sloth.cli.kube.report_changed_objects import MissingKeys, output_format
+from sloth.cli.kube.select_objects import Filenames, Selection
+from sloth.cli.kube.send_raw_api_request import send_raw
+from sloth.cli.kube.validate_argument_values import refuse_if, split_commas
+from sloth.kube.selectors_patches_and_pages import Select
+from sloth.model.common_command_options import Outcome
 
 What = Annotated[
     list[str] | None, Argument("KIND [NAME]", "KIND, KIND NAME..., KIND/NAME..., KIND,KIND or a category such as all.")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
 from sloth.cli.kube.verbs.apply import (
     AllowDataLoss,
     Force,
@@ -20,9 +20,9 @@ from sloth.cli.kube.verbs.apply import (
 )
 from sloth.cli.kube.write_options import ServerDryRun, WriteOptions
 from sloth.errors import CredentialsError, KubernetesError
-from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.proposal import Proposal
-from sloth.model.options import Outcome
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.plan_types import ApplySet
+from sloth.model.common_command_options import Outcome
 
 SetName = Annotated[str, Argument("SET", "Name of the set, as given to `apply --set`.")]
 To = Annotated[int, Option("--to", help="Number of the apply. Default: the last complete one before the latest.")]
@@ -73,7 +73,7 @@ def list_history(target: KubeTarget, set_name: str) -> Outcome:
 
 def roll_back(target: KubeTarget, how: How, number: int, *, yes: bool, wait: float) -> Outcome:
     """Restore a set to the apply `number`, for `sloth kube rollback`. Raises SlothError."""
-    from sloth.kube.applying.history import objects, select_stored_apply
+    from sloth.kube.applying.rollback_history import objects, select_stored_apply
 
     with how.client(target) as client:
         chosen = how.chosen(client.namespace)

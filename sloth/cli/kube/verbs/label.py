@@ -8,15 +8,15 @@ from typing import Annotated
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.printing import Results, name_of
-from sloth.cli.kube.selection import Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.report_changed_objects import Results, name_of
+from sloth.cli.kube.select_objects import Selection
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.write_options import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 from sloth.model.text_formatting import make_printable
 
 Words = Annotated[

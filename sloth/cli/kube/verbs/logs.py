@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, verb
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
 from sloth.cli.kube.durations import parse_seconds
-from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.wire import Request
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from datetime import datetime

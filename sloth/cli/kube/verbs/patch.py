@@ -8,18 +8,18 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.checks import parse_document, read_file, refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
 from sloth.cli.kube.manifest_sources import require_objects
-from sloth.cli.kube.selection import Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.select_objects import Selected, Selection
+from sloth.cli.kube.validate_argument_values import parse_document, read_file, refuse_if
 from sloth.cli.kube.write_options import Local, WriteOptions
 from sloth.errors import UsageError
 from sloth.kube.json_patch import apply_json_patch
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.strategic_merge import PatchError, strategic_merge, supports_strategic_merge
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/NAME...")]
 Patch = Annotated[str, Option("--patch", "-p", metavar="PATCH", help="The patch, as JSON or YAML.")]

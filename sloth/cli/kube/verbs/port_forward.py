@@ -6,11 +6,11 @@ import sys
 import threading
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
 from sloth.cli.kube.verbs.logs import PodTimeout, wait_for_pods
 from sloth.errors import SlothError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 
 @verb("port-forward", "sloth kube port-forward svc/web 8080:80")

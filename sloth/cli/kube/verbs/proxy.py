@@ -12,11 +12,11 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 import msgspec
 
-from sloth.cli.kube.arguments import Option, OptionGroup, verb
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, OptionGroup, verb
 from sloth.cli.kube.verbs.port_forward import parse_listen_address
 from sloth.errors import SlothError, UsageError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube.client import Client

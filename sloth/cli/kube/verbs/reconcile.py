@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Option, verb
-from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, verb
 from sloth.cli.kube.manifest_sources import require_objects
-from sloth.cli.kube.selection import Filenames
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.select_objects import Filenames
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.write_options import WriteOptions, check_creation
-from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
-from sloth.kube.applying.rbac import GROUP, reconcile_binding, reconcile_role
+from sloth.kube.applying.parse_manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.reconcile_rbac import GROUP, reconcile_binding, reconcile_role
 from sloth.kube.faults import ApiError
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -7,24 +7,24 @@ from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 
-from sloth.cli.kube.arguments import Option, OptionGroup, verb
-from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, OptionGroup, verb
 from sloth.cli.kube.durations import DEFAULT_WAIT, build_wait_option, parse_seconds
 from sloth.cli.kube.manifest_sources import ManifestOptions, read_manifests, require_objects, warn_of_subfolders
-from sloth.cli.kube.printing import Results
-from sloth.cli.kube.raw import Raw, send_raw
-from sloth.cli.kube.selection import Selected
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.report_changed_objects import Results
+from sloth.cli.kube.select_objects import Selected
+from sloth.cli.kube.send_raw_api_request import Raw, send_raw
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.verbs.delete import PROPAGATION, Cascade, Grace, delete_selected, normalize_grace_period, warn_of_deletion
 from sloth.cli.kube.write_options import Creating, check_creation, with_last_applied
 from sloth.errors import UsageError
-from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.parse_manifests import Manifest, strip_stored_metadata
 from sloth.kube.faults import ApiError
 from sloth.kube.merge_patch import apply_merge_patch
-from sloth.kube.well_known import LAST_APPLIED
+from sloth.kube.well_known_annotations_kinds import LAST_APPLIED
 from sloth.kube.wire import Object
 from sloth.kube.workloads.deleting import How
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

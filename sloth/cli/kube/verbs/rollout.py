@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.checks import refuse_if
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import GROUPS, Argument, Option, verb
 from sloth.cli.kube.durations import build_wait_option
-from sloth.cli.kube.printing import Printing, Results, name_of
-from sloth.cli.kube.selection import Seconds, Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.report_changed_objects import Printing, Results, name_of
+from sloth.cli.kube.select_objects import Seconds, Selected, Selection
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.cli.kube.write_options import WriteOptions
 from sloth.errors import KubernetesError
 from sloth.kube.plain_table import align_columns, format_cell
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.rollout_status import format_status_line, unfinished_rollout_error
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube import Client

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 import msgspec
 
-from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.checks import check_image, parse_pairs, refuse_if, split_commas
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, OptionGroup, verb
+from sloth.cli.kube.validate_argument_values import check_image, parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.verbs.create import Name, create_objects
 from sloth.cli.kube.verbs.exec import Attaching
 from sloth.cli.kube.verbs.patch import Overrides
 from sloth.cli.kube.write_options import Creating
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
     from sloth.kube.client import Client

@@ -5,18 +5,18 @@ from __future__ import annotations
 from functools import partial
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.durations import build_wait_option, parse_seconds
 from sloth.cli.kube.manifest_sources import require_objects
-from sloth.cli.kube.selection import Selected, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.select_objects import Selected, Selection
 from sloth.cli.kube.verbs.label import Version
 from sloth.cli.kube.write_options import WriteOptions
 from sloth.errors import SlothError
 from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.threads import outcomes
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., KIND/NAME..., or KIND with --selector or --all.")]
 Replicas = Annotated[int, Option("--replicas", read=parse_non_negative_int, metavar="NUMBER", help="The new number of replicas.")]

@@ -5,18 +5,18 @@ from __future__ import annotations
 from fnmatch import fnmatchcase
 from typing import Annotated, Any
 
-from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
-from sloth.cli.kube.printing import name_of
-from sloth.cli.kube.selection import Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import GROUPS, Argument, Option, verb
+from sloth.cli.kube.report_changed_objects import name_of
+from sloth.cli.kube.select_objects import Selection
+from sloth.cli.kube.validate_argument_values import parse_pairs, refuse_if, split_commas
 from sloth.cli.kube.verbs.create_rbac import Subjects
 from sloth.cli.kube.verbs.label import Version, split_changes
 from sloth.cli.kube.write_options import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.label_selectors import parse_selector
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 Images = Annotated[list[str], Argument("KIND/NAME ... CONTAINER=IMAGE", "Objects, then the images.")]
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/NAME...")]

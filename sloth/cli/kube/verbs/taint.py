@@ -6,14 +6,14 @@ import re
 from collections.abc import Sequence
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.printing import name_of
-from sloth.cli.kube.selection import Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
+from sloth.cli.kube.report_changed_objects import name_of
+from sloth.cli.kube.select_objects import Selection
 from sloth.cli.kube.write_options import WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 Words = Annotated[
     list[str],

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.selection import Fields
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
+from sloth.cli.kube.select_objects import Fields
+from sloth.cli.kube.validate_argument_values import refuse_if
 from sloth.errors import KubernetesError, UsageError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 if TYPE_CHECKING:
-    from sloth.kube.workloads.usage import Usage
+    from sloth.kube.workloads.cpu_memory_usage_tables import Usage
 
 What = Annotated[str, Argument("nodes|pods", "What to measure.")]
 Names = Annotated[list[str] | None, Argument("NAME", "Only these.")]
@@ -45,7 +45,7 @@ def top(
     """Show the CPU and memory usage of nodes or pods."""
     from sloth.cli.kube.multi_cluster import build_table_outcome
     from sloth.cli.kube.resource_usage import read_node_usage, read_pod_usage
-    from sloth.kube.workloads.usage import node_rows, pod_rows, sort_usage
+    from sloth.kube.workloads.cpu_memory_usage_tables import node_rows, pod_rows, sort_usage
 
     kind = _KIND_ALIASES.get(what.lower())
     if kind is None:

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated
 
-from sloth.cli.kube.arguments import Option, verb
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, verb
 from sloth.cli.kube.manifest_sources import ManifestOptions
-from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 from sloth.model.text_formatting import pluralize
 
 if TYPE_CHECKING:
-    from sloth.manifests.sources import Sources
+    from sloth.manifests.read_apply_sources import Sources
 
 Local = Annotated[bool, Option("--local", help="Check against the schemas only, without a server-side dry run.")]
 
@@ -26,8 +26,8 @@ def validate(target: KubeTarget, *, given: ManifestOptions, local: Local = False
 def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Outcome:
     """Check manifests against the cluster's schemas and, unless `local`, with a server-side dry run. Raises SlothError."""
     from sloth.cli.kube.manifest_sources import read_manifests, require_objects
-    from sloth.files.paths import cache_dir
-    from sloth.kube.applying.manifests import prepare_for_apply
+    from sloth.files.data_and_cache_directories import cache_dir
+    from sloth.kube.applying.parse_manifests import prepare_for_apply
     from sloth.kube.applying.schema_cache import SchemasFile
 
     found = require_objects(read_manifests(target, sources), "validate")

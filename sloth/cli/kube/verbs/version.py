@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated, Any, Literal
 
-from sloth.cli.kube.arguments import Option, verb
-from sloth.cli.kube.target import KubeTarget
-from sloth.model.options import Outcome
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Option, verb
+from sloth.model.common_command_options import Outcome
 
 Client = Annotated[bool, Option("--client", help="Only the version of sloth: do not ask the cluster.")]
 Form = Annotated[Literal["text", "yaml", "json"], Option("--output", "-o", help="Output format.")]

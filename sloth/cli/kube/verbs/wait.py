@@ -5,13 +5,13 @@ from __future__ import annotations
 import time
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.printing import Printing, Results
-from sloth.cli.kube.selection import Seconds, Selection
-from sloth.cli.kube.target import KubeTarget
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, Option, verb
+from sloth.cli.kube.report_changed_objects import Printing, Results
+from sloth.cli.kube.select_objects import Seconds, Selection
 from sloth.errors import KubernetesError
 from sloth.kube.workloads.wait_conditions import CREATE, DELETE, READY, parse_wait_condition
-from sloth.model.options import Outcome
+from sloth.model.common_command_options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., KIND/NAME..., or KIND with --selector or --all.")]
 For = Annotated[

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, verb
-from sloth.cli.kube.target import KubeTarget
-from sloth.model.options import Outcome
+from sloth.cli.kube.cluster_and_user_options import KubeTarget
+from sloth.cli.kube.declare_subcommands import Argument, verb
+from sloth.model.common_command_options import Outcome
 
 Command = Annotated[list[str], Argument("-- PROGRAM", "The program and its arguments; `--` is optional.", ends_options=True)]
 
@@ -15,8 +15,8 @@ Command = Annotated[list[str], Argument("-- PROGRAM", "The program and its argum
 def with_program(target: KubeTarget, command: Command) -> Outcome:
     """Run kubectl, helm, k9s or any other program on the cluster."""
     from sloth.runtime.programs.child_process import run_child
-    from sloth.runtime.programs.environment import grant_access
-    from sloth.runtime.programs.kubectl_helm import find_program
+    from sloth.runtime.programs.find_kubectl_and_helm import find_program
+    from sloth.runtime.programs.grant_cluster_access import grant_access
 
     with target.client() as client:
         program = find_program(command[0], client)

@@ -6,12 +6,12 @@ from collections.abc import Iterable
 from importlib.resources import files
 
 from sloth.micro.faults import PROBLEM_TYPE, Fault
-from sloth.micro.gateway import pod
+from sloth.micro.gateway import pod_arguments_and_mounts
 from sloth.micro.gateway.envoy import common
-from sloth.micro.gateway.envoy.clusters import socket_cluster
 from sloth.micro.gateway.envoy.common import GatewayLayout, Message, named_extension, set_header, socket_address, typed_message
-from sloth.micro.gateway.envoy.guards import JWT_TYPE, jwt_filter
 from sloth.micro.gateway.envoy.routes import admin_route
+from sloth.micro.gateway.envoy.token_and_role_filters import JWT_TYPE, jwt_filter
+from sloth.micro.gateway.envoy.upstream_clusters import socket_cluster
 from sloth.micro.gateway.settings import GatewaySettings, Tls
 from sloth.micro.login import CROSS_SITE
 
@@ -106,9 +106,9 @@ def _strip_type(message: Message) -> Message:
 def _status_listener(layout: GatewayLayout) -> Message:
     """Build the listener for probes and metrics. The readiness probe's cluster exists only once all routes are loaded."""
     routes = [
-        {"match": {"path": pod.LIVE_PATH}, "direct_response": {"status": 200}},
-        admin_route(pod.READY_PATH, "/ready", common.READY_CLUSTER),
-        admin_route(pod.METRICS_PATH, "/stats/prometheus"),
+        {"match": {"path": pod_arguments_and_mounts.LIVE_PATH}, "direct_response": {"status": 200}},
+        admin_route(pod_arguments_and_mounts.READY_PATH, "/ready", common.READY_CLUSTER),
+        admin_route(pod_arguments_and_mounts.METRICS_PATH, "/stats/prometheus"),
     ]
     table = {"validate_clusters": False, "virtual_hosts": [{"name": "status", "domains": ["*"], "routes": routes}]}
     manager = named_extension("http", _MANAGER, stat_prefix="status", route_config=table, http_filters=[_ROUTER])

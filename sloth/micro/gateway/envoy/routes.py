@@ -7,12 +7,12 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 
-from sloth.micro.gateway import route_claims
+from sloth.micro.gateway import resolve_route_conflicts
 from sloth.micro.gateway.envoy import common
 from sloth.micro.gateway.envoy.common import Message, format_duration, named_extension, set_header, typed_message
-from sloth.micro.gateway.envoy.guards import TOKEN_HEADERS, build_login_metadata, route_guards
+from sloth.micro.gateway.envoy.token_and_role_filters import TOKEN_HEADERS, build_login_metadata, route_guards
+from sloth.micro.gateway.expand_prefix_routes import expand_prefix, list_prefix_templates
 from sloth.micro.gateway.middleware import Chain, merge_chain
-from sloth.micro.gateway.owned_prefixes import expand_prefix, list_prefix_templates
 from sloth.micro.gateway.path_templates import (
     PathIndex,
     covers_template,
@@ -22,9 +22,9 @@ from sloth.micro.gateway.path_templates import (
     strip_parameter_names,
     template_to_regex,
 )
-from sloth.micro.gateway.route_claims import Accepted, Table
+from sloth.micro.gateway.resolve_route_conflicts import Accepted, Table
 from sloth.micro.gateway.settings import Cors, GatewaySettings
-from sloth.micro.routes import (
+from sloth.micro.route_types_and_checks import (
     CLIENT_HEADER,
     MAX_BODY_HEADER,
     METHODS,
@@ -84,7 +84,7 @@ def _virtual_host(hosts: tuple[str, ...], table: Table, settings: GatewaySetting
     reserved = _match_by_path(
         [
             (path, [_build_gateway_page_route(path, pages), _method_not_allowed_route(["GET", "HEAD"])])
-            for path in route_claims.list_gateway_paths(settings)
+            for path in resolve_route_conflicts.list_gateway_paths(settings)
         ]
     )
     reserved["matcher"]["matcher_tree"]["prefix_match_map"]["map"]["/-/"] = not_found
@@ -161,9 +161,9 @@ def admin_route(path: str, target: str, cluster: str = common.ADMIN_CLUSTER) -> 
 
 
 def _build_gateway_page_route(path: str, pages: Pages) -> Message:
-    if path == route_claims.METRICS_PATH:
+    if path == resolve_route_conflicts.METRICS_PATH:
         return admin_route(path, "/stats/prometheus")
-    if path == route_claims.HEALTH_PATH:
+    if path == resolve_route_conflicts.HEALTH_PATH:
         return admin_route(path, "/ready")
     media_type, text = pages[path]
     return {

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from shlex import quote
 
+from sloth.add_options_to_hints import add_program_path, add_selection_options
 from sloth.backup.catalogue import catalogue, choose_backup
 from sloth.backup.integrity import Row
 from sloth.backup.last_drill import LastDrill, with_last_drill
@@ -14,22 +15,21 @@ from sloth.backup.location import BackupLocation
 from sloth.backup.manifest import Manifest
 from sloth.config.schema_assembly import DEFAULT_PROVIDER
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StateError, StepError, flat
-from sloth.hints import add_program_path, add_selection_options
 from sloth.managed.unsupported_commands import NO_BACKUP, refuse_managed
-from sloth.model.options import Options, Outcome
-from sloth.model.record import Record
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import format_size, pluralize
 from sloth.operations.backup.drill.drill_cluster import DrillCluster, choose_memory_limit, require_disk_and_memory
-from sloth.operations.backup.drill.images import ImageSources
+from sloth.operations.backup.drill.find_local_workload_images import ImageSources
 from sloth.operations.backup.drill.restore import restore_and_check
 from sloth.operations.backup.drill.result import Check, DrillResult
 from sloth.operations.backup.drill.volume_checks import is_drill_limitation
-from sloth.runtime.artifacts import mirror_dir
-from sloth.runtime.backup_location import open_location
-from sloth.runtime.backup_trust import require_trusted_backup
-from sloth.runtime.destructive_commands import end_dry_run
-from sloth.runtime.image_archives import KeptImages
-from sloth.runtime.spec import cluster_name, data_root, load_selected_spec, state_of
+from sloth.runtime.destructive_command_dry_run import end_dry_run
+from sloth.runtime.fetch_node_artifacts import mirror_dir
+from sloth.runtime.load_spec_and_state import cluster_name, data_root, load_selected_spec, state_of
+from sloth.runtime.open_backup_location import open_location
+from sloth.runtime.refuse_forged_backups import require_trusted_backup
+from sloth.runtime.store_loaded_image_archives import KeptImages
 
 DELETE_COMMAND = "sloth backup drill --delete"
 _EXITS = {"passed": 0, "partial": 4, "failed": KubernetesError.exit}

@@ -13,16 +13,16 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.errors import MachinesError
 from sloth.kube import ApiError, Client
-from sloth.kube.workloads.view import part, text
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
+from sloth.kube.workloads.typed_view_base import part, text
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.model.timeout_factor import stretched
+from sloth.operations.backup.drill.container_escape_policy import POLICY, PROBE, build_policy, explain_escape_risk, is_host_path
 from sloth.operations.backup.drill.drill_spec import LEASE_NAMESPACE
-from sloth.operations.backup.drill.escape_policy import POLICY, PROBE, build_policy, explain_escape_risk, is_host_path
 from sloth.operations.backup.drill.result import Check
-from sloth.phases.claim_pods import has_ended
 from sloth.phases.drain import with_kubeconfig
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
+from sloth.phases.restart_pods_using_pvc import has_ended
 
 _POLICY_TIMEOUT = 60.0  # until the API server has loaded the policy
 _RBAC = "rbac.authorization.k8s.io"

@@ -18,16 +18,16 @@ from sloth.config.load import Loaded, load_recorded_spec
 from sloth.contracts.provider import Machines, MakesMachines
 from sloth.errors import MachinesError, StateError
 from sloth.files.atomic_write import explain_write_errors, hold_flock, replace_file
-from sloth.files.folders import private
-from sloth.files.paths import find_existing_ancestor
-from sloth.files.yaml_writer import yaml_text
-from sloth.model.artifact import Delivery
-from sloth.model.options import Options
-from sloth.model.record import Record
+from sloth.files.data_and_cache_directories import find_existing_ancestor
+from sloth.files.directory_helpers import private
+from sloth.files.go_safe_yaml_writer import yaml_text
+from sloth.model.common_command_options import Options
+from sloth.model.node_binary_and_image_types import Delivery
+from sloth.model.saved_cluster_state import Record
 from sloth.model.text_formatting import format_size
 from sloth.operations.backup.drill.drill_spec import PROVIDER, build_drill_spec, build_minimal_spec
-from sloth.runtime.lock_file import LOCK, lock_path
-from sloth.runtime.spec import data_root, state_of
+from sloth.runtime.find_version_lock_file import LOCK, lock_path
+from sloth.runtime.load_spec_and_state import data_root, state_of
 
 _GIB = 1 << 30
 _LEAST_MEMORY = 2 * _GIB  # of the copy

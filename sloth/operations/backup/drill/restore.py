@@ -6,25 +6,25 @@ import time
 
 from sloth.backup.location import BackupLocation
 from sloth.backup.state_entries import UnfinishedRestore
-from sloth.cluster.volume_restore.databases import finish_database_restores
+from sloth.cluster.volume_restore.finish_database_restores import finish_database_restores
 from sloth.errors import raise_all
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.model.text_formatting import pluralize
 from sloth.operations.backup.action_restore import restore_onto_new_machines
 from sloth.operations.backup.command_requirements import RESTORE
 from sloth.operations.backup.drill.confine_pods import ConfinePods
 from sloth.operations.backup.drill.drill_cluster import DrillCluster
-from sloth.operations.backup.drill.images import ImageSources
-from sloth.operations.backup.drill.kubeconfig import WriteKubeconfig
-from sloth.operations.backup.drill.local_volumes import UseLocalFolders
+from sloth.operations.backup.drill.find_local_workload_images import ImageSources
 from sloth.operations.backup.drill.read_only_location import ReadOnlyLocation
+from sloth.operations.backup.drill.replace_volumes_with_local_dirs import UseLocalFolders
 from sloth.operations.backup.drill.result import Check, DrillResult
 from sloth.operations.backup.drill.start_workloads import FindUnmanagedPods, StartWorkloads
 from sloth.operations.backup.drill.volume_checks import ListClaims, check_volumes
+from sloth.operations.backup.drill.write_kubeconfig import WriteKubeconfig
 from sloth.operations.backup.restore_volumes import RestoreVolumes
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import load
+from sloth.runtime.load_spec_and_state import load
+from sloth.runtime.run_context import run_context
 
 
 def restore_and_check(

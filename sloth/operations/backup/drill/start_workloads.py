@@ -13,15 +13,15 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, StepError
 from sloth.kube import Client
-from sloth.kube.pod_security import get_pod_template
+from sloth.kube.pod_security_violations import get_pod_template
+from sloth.kube.workloads.find_pod_workload import WORKLOADS
 from sloth.kube.workloads.object_health import evaluate_container, list_container_statuses
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.owners import WORKLOADS
-from sloth.kube.workloads.view import Map, images, number, part, parts, text
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRequest, PhaseRun
-from sloth.model.step import Ask, Do, Retry, Step, run_step, script_from_steps
-from sloth.operations.backup.drill.images import ImageSources, NoImage, normalize_image_name
+from sloth.kube.workloads.typed_view_base import Map, images, number, part, parts, text
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Ask, Do, Retry, Step, run_step, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun
+from sloth.operations.backup.drill.find_local_workload_images import ImageSources, NoImage, normalize_image_name
 from sloth.operations.backup.drill.result import Check
 from sloth.operations.backup.drill.workload_checks import (
     Judgement,
@@ -32,9 +32,9 @@ from sloth.operations.backup.drill.workload_checks import (
     group_pods_by_workload,
     list_held_jobs,
 )
-from sloth.phases.find_server import build_api_request, get_kubectl_command
-from sloth.phases.hosts.loaded_images import build_image_import_steps
-from sloth.runtime.images.phases import get_ctr_command
+from sloth.phases.find_control_plane_node import build_api_request, get_kubectl_command
+from sloth.phases.hosts.copy_images_to_new_nodes import build_image_import_steps
+from sloth.runtime.images.load_list_remove_phases import get_ctr_command
 
 _PAUSE = 3.0  # seconds between two looks
 _RECREATING_OWNERS = ("ReplicaSet", "StatefulSet", "DaemonSet", "Job", "Node")

@@ -6,17 +6,17 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from sloth.backup.manifest import Manifest
-from sloth.cluster.volume_restore.request import ClaimResult
+from sloth.cluster.volume_restore.request_and_result_types import ClaimResult
 from sloth.errors import SlothError
 from sloth.kube import Client
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.view import part, text
-from sloth.model.cluster import Cluster
-from sloth.model.phase import PhaseRun
+from sloth.kube.workloads.typed_view_base import part, text
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import VolumeCopy, get_csi_driver_and_handle, is_local_volume
+from sloth.model.phase_and_request_types import PhaseRun
 from sloth.model.text_formatting import format_age, format_size
-from sloth.model.volume import VolumeCopy, get_csi_driver_and_handle, is_local_volume
 from sloth.operations.backup.drill.result import Check, State
-from sloth.phases.find_server import build_api_request
+from sloth.phases.find_control_plane_node import build_api_request
 
 
 @dataclass(frozen=True)

@@ -9,15 +9,15 @@ from datetime import datetime
 from typing import NamedTuple
 
 from sloth.backup.volume_selection import HELD_REPLICAS
-from sloth.kube.pod_security import get_pod_template
+from sloth.kube.pod_security_violations import get_pod_template
+from sloth.kube.workloads.find_pod_workload import WORKLOADS, find_workload
+from sloth.kube.workloads.health_result_type import FOREVER
 from sloth.kube.workloads.object_health import ENDED, evaluate_container, list_container_statuses, read_state
 from sloth.kube.workloads.object_relations import controller
-from sloth.kube.workloads.object_state import FOREVER
-from sloth.kube.workloads.owners import WORKLOADS, find_workload
-from sloth.kube.workloads.view import Map, images, number, part, parts, text
+from sloth.kube.workloads.typed_view_base import Map, images, number, part, parts, text
+from sloth.model.local_volume_types import list_pod_claims
 from sloth.model.redaction import redact
-from sloth.model.volume import list_pod_claims
-from sloth.operations.backup.drill.escape_policy import explain_escape_risk
+from sloth.operations.backup.drill.container_escape_policy import explain_escape_risk
 from sloth.operations.backup.drill.result import Check, State
 
 _KINDS = {plural: kind for kind, plural in WORKLOADS.items()}

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from sloth.backup.volume_selection import ABSENT, matches_any_pattern
 from sloth.errors import UsageError
 from sloth.model.spec import BackupHook, BackupVolumesSpec
-from sloth.operations.backup.manual.phases import Selection
+from sloth.operations.backup.manual.prepare_and_start_job_phases import Selection
 
 
 @dataclass(frozen=True, kw_only=True)

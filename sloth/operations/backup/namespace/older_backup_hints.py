@@ -10,9 +10,9 @@ from collections import defaultdict
 from sloth.backup.integrity import StoredVolumeBackup, describe_larger_older_backup, list_intact_volume_backups
 from sloth.cluster.volume_restore.backup_choice import Copies
 from sloth.model.text_formatting import format_short_list
-from sloth.operations.backup.namespace.manifests import CLAIM, UNFINISHED, kind_of, labels_of
-from sloth.operations.backup.namespace.plan import Plan
-from sloth.operations.backup.namespace.saved_namespace import SavedNamespace
+from sloth.operations.backup.namespace.build_restore_manifests import CLAIM, UNFINISHED, kind_of, labels_of
+from sloth.operations.backup.namespace.plan_restore import Plan
+from sloth.operations.backup.namespace.read_from_backup import SavedNamespace
 
 
 def describe_older_backups(saved: SavedNamespace, plan: Plan, copies: Copies) -> list[str]:

@@ -14,8 +14,7 @@ from dataclasses import replace
 
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import Object, Request, dumps
-from sloth.operations.backup.namespace.custom_resource_status import create_with_status
-from sloth.operations.backup.namespace.manifests import (
+from sloth.operations.backup.namespace.build_restore_manifests import (
     UNFINISHED,
     format_owner_name,
     is_default_object,
@@ -25,7 +24,8 @@ from sloth.operations.backup.namespace.manifests import (
     owners_of,
     read_status,
 )
-from sloth.operations.backup.namespace.plan import Entry, build_request, locate_entry
+from sloth.operations.backup.namespace.plan_restore import Entry, build_request, locate_entry
+from sloth.operations.backup.namespace.restore_custom_resource_status import create_with_status
 
 _ADDRESSES = ("clusterIP", "clusterIPs")
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube.wire import Object
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from sloth.terminal.console import stdout
 
 

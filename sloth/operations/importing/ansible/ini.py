@@ -8,8 +8,8 @@ import shlex
 import warnings
 from typing import Any
 
-from sloth.operations.importing.ansible.inventory import Inventory, Member
-from sloth.operations.importing.setting import Setting, build_setting
+from sloth.operations.importing.ansible.inventory_model import Inventory, Member
+from sloth.operations.importing.setting_with_file_and_line import Setting, build_setting
 from sloth.operations.importing.yaml_reader import unreadable_file_error
 
 _SECTION = re.compile(r"\[([^:\]\s]+)(?::(\w+))?\]\s*(?:#.*)?")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 
-from sloth.operations.importing import kubernetes
-from sloth.operations.importing.charts import may_have_secret
-from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
-from sloth.operations.importing.pools import WORKER, Profile, add_pool, import_autoscaling
-from sloth.operations.importing.setting import Setting, build_setting
+from sloth.operations.importing import common_kubernetes_settings
+from sloth.operations.importing.draft_spec import Draft, Item, SpecLocation, spec_location
+from sloth.operations.importing.group_nodes_into_pools import WORKER, Profile, add_pool, import_autoscaling
+from sloth.operations.importing.helm_values_without_secrets import may_have_secret
+from sloth.operations.importing.setting_with_file_and_line import Setting, build_setting
 from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _ZONE = re.compile(r"[a-z]{2}(-[a-z]+)+-[0-9][a-z]")
@@ -32,8 +32,8 @@ def convert_to_draft(draft: Draft, document: Setting) -> None:
     """Fill the draft from an eksctl ClusterConfig."""
     for setting in document.walk():
         setting.ignores_case = True  # as Go's reader of JSON
-    kubernetes.import_cluster_name(draft, document["metadata.name"], "eks")
-    kubernetes.import_version(draft, "eks", document["metadata.version"])
+    common_kubernetes_settings.import_cluster_name(draft, document["metadata.name"], "eks")
+    common_kubernetes_settings.import_version(draft, "eks", document["metadata.version"])
     draft.note("if the old cluster is in the same account and region, give this one another metadata.name")
     draft.put(spec_location("protect"), document["deletionProtection"].switch, document["deletionProtection"])
     draft.copy(spec_location("providers.aws.region"), document["metadata.region"])
@@ -96,9 +96,9 @@ def _import_api_access(draft: Draft, document: Setting) -> None:
     closing = [setting for setting, opens in ((private, False), (public, True)) if setting and setting.switch is not opens]
     if closing:
         draft.lose(_PRIVATE, *closing)
-        kubernetes.import_allowed_networks(draft, "api", Setting())
+        common_kubernetes_settings.import_allowed_networks(draft, "api", Setting())
     elif document["vpc.publicAccessCIDRs"]:
-        kubernetes.import_allowed_networks(draft, "api", document["vpc.publicAccessCIDRs"])
+        common_kubernetes_settings.import_allowed_networks(draft, "api", document["vpc.publicAccessCIDRs"])
     else:
         draft.note("spec.access.api allows only this machine; eksctl allows everybody")
     draft.skip_same_as_sloth(document["vpc.clusterEndpoints"], {"publicAccess": True, "privateAccess": True})
@@ -206,7 +206,7 @@ def _import_node_count(draft: Draft, pool: SpecLocation, document: Setting, grou
     signs = [sign for sign in signs if sign.switch]
     limits = {"min": least.number if least else count, "max": most.number if most else count}
     if signs and limits["min"] != limits["max"] and import_autoscaling(draft, pool, limits, wanted, least, most):
-        kubernetes.add_addon(draft, "eks-autoscaler", *signs)
+        common_kubernetes_settings.add_addon(draft, "eks-autoscaler", *signs)
         return
     for setting in (least, wanted, most):
         if setting and setting.number != count:

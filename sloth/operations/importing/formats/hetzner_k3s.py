@@ -5,10 +5,9 @@ The defaults follow src/configuration in vitobotta/hetzner-k3s.
 
 from __future__ import annotations
 
-from sloth.operations.importing import k3s, kubernetes
-from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
-from sloth.operations.importing.flags import split_assignments
-from sloth.operations.importing.pools import (
+from sloth.operations.importing import common_kubernetes_settings, k3s_flags_and_config
+from sloth.operations.importing.draft_spec import Draft, Item, SpecLocation, spec_location
+from sloth.operations.importing.group_nodes_into_pools import (
     CONTROL,
     QUORUM,
     WORKER,
@@ -17,8 +16,9 @@ from sloth.operations.importing.pools import (
     fit_control_plane_size,
     import_autoscaling,
 )
-from sloth.operations.importing.setting import Setting
-from sloth.operations.importing.shell_commands import import_shell_commands
+from sloth.operations.importing.secret_free_shell_commands import import_shell_commands
+from sloth.operations.importing.setting_with_file_and_line import Setting
+from sloth.operations.importing.split_command_line_flags import split_assignments
 
 _OLD_NAMES = {
     "networking.allowed_networks.ssh": "ssh_allowed_networks",
@@ -65,10 +65,10 @@ def matches_format(document: Setting) -> bool:
 
 def convert_to_draft(draft: Draft, document: Setting) -> None:
     """Fill the draft from a hetzner-k3s configuration."""
-    kubernetes.import_cluster_name(draft, document["cluster_name"], "k3s")
-    kubernetes.import_version(draft, "k3s", document["k3s_version"])
+    common_kubernetes_settings.import_cluster_name(draft, document["cluster_name"], "k3s")
+    common_kubernetes_settings.import_version(draft, "k3s", document["k3s_version"])
     draft.skip_same_as_sloth(document, _SLOTH_DEFAULTS)
-    draft.skip(kubernetes.TOOL_ONLY, document["kubeconfig_path"], document["config_format_version"])
+    draft.skip(common_kubernetes_settings.TOOL_ONLY, document["kubeconfig_path"], document["config_format_version"])
     for name in ("use_agent", "public_key_path", "private_key_path"):
         draft.skip("sloth creates its own SSH key, which `sloth ssh` uses", _find_setting(document, f"networking.ssh.{name}"))
     draft.put(spec_location("providers.hcloud.token"), {"env": "HCLOUD_TOKEN"})
@@ -77,10 +77,10 @@ def convert_to_draft(draft: Draft, document: Setting) -> None:
     protect = document["protect_against_deletion"]
     draft.put(spec_location("protect"), protect.switch, protect, fallback=True)
     draft.copy(spec_location("upgrade.batch"), document["k3s_upgrade_concurrency"])
-    kubernetes.import_api_endpoint(draft, document["api_server_hostname"])
+    common_kubernetes_settings.import_api_endpoint(draft, document["api_server_hostname"])
     for name, component in _COMPONENTS.items():
-        kubernetes.import_component_flags(draft, component, split_assignments(document[f"kube_{name}_args"]))
-    k3s.import_kube_proxy_flags(draft, document["kube_proxy_args"])
+        common_kubernetes_settings.import_component_flags(draft, component, split_assignments(document[f"kube_{name}_args"]))
+    k3s_flags_and_config.import_kube_proxy_flags(draft, document["kube_proxy_args"])
     _import_network(draft, document)
     _import_pool(draft, document, _find_setting(document, "masters_pool"), CONTROL)
     for pool in document["worker_node_pools"]:
@@ -106,13 +106,13 @@ def _has_no_public_ipv4(document: Setting) -> bool:
 
 def _import_network(draft: Draft, document: Setting) -> None:
     pods, services = (_find_setting(document, f"networking.{name}_cidr") for name in ("cluster", "service"))
-    kubernetes.import_network_ranges(draft, pods, services, document["networking.cluster_domain"])
+    common_kubernetes_settings.import_network_ranges(draft, pods, services, document["networking.cluster_domain"])
     cni = document["networking.cni"]
-    draft.skip(kubernetes.MESH, _find_setting(document, "networking.cni.encryption"))
+    draft.skip(common_kubernetes_settings.MESH, _find_setting(document, "networking.cni.encryption"))
     if cni["enabled"].switch is False or document["disable_flannel"].switch:
-        kubernetes.import_pod_network(draft, "none", cni["enabled"], document["disable_flannel"])
+        common_kubernetes_settings.import_pod_network(draft, "none", cni["enabled"], document["disable_flannel"])
     elif cni["mode"].text in ("flannel", "cilium"):
-        kubernetes.import_pod_network(draft, cni["mode"].text, cni["mode"])
+        common_kubernetes_settings.import_pod_network(draft, cni["mode"].text, cni["mode"])
     subnet = _find_setting(document, "networking.private_network.subnet")
     existing = _find_setting(document, "networking.private_network.existing_network_name")
     if not existing and not _has_no_public_ipv4(document):
@@ -167,7 +167,7 @@ def _import_node_count(draft: Draft, pool: SpecLocation, entry: Setting, role: s
     if role == WORKER and enabled.switch:
         limits = {"min": least.number if least else 0, "max": most.number}
         if import_autoscaling(draft, pool, limits, count, enabled, least, most):
-            kubernetes.add_addon(draft, "autoscaler", enabled=False)
+            common_kubernetes_settings.add_addon(draft, "autoscaler", enabled=False)
             draft.note("pools stay at `autoscale.min` until you remove the entry autoscaler from spec.addons")
             return
     if enabled.switch is False:
@@ -182,7 +182,7 @@ def _import_firewall(draft: Draft, document: Setting) -> None:
     for field in ("ssh", "api"):
         networks = _find_setting(document, f"networking.allowed_networks.{field}")
         if networks or networks.value == []:
-            kubernetes.import_allowed_networks(draft, field, networks)
+            common_kubernetes_settings.import_allowed_networks(draft, field, networks)
         elif _has_no_public_ipv4(document):
             draft.put(spec_location("access", field), [draft.get(spec_location("providers.hcloud.network"))], restricts=True)
         else:
@@ -224,8 +224,8 @@ def _import_addons(draft: Draft, document: Setting) -> None:
         if enabled.switch:
             draft.skip("K3s includes it", enabled)
         else:
-            draft.append(k3s.DISABLE, component)
-            draft.append(k3s.DISABLE, component, enabled)
+            draft.append(k3s_flags_and_config.DISABLE, component)
+            draft.append(k3s_flags_and_config.DISABLE, component, enabled)
     for name, addon in _CONTROLLERS.items():
         enabled = document[f"addons.{name}.enabled"]
         if enabled.switch is False:
@@ -239,7 +239,7 @@ def _import_addons(draft: Draft, document: Setting) -> None:
         if name == "csi_driver" and _find_setting(document, "addons.local_path_storage_class.enabled").switch:
             values["default"] = False
             draft.note("the default StorageClass is local-path, not hcloud-volumes")
-        kubernetes.add_addon(draft, addon, enabled, values=values)
+        common_kubernetes_settings.add_addon(draft, addon, enabled, values=values)
         draft.note("Hetzner's controllers read their token from $CLUSTER_HCLOUD_TOKEN; it is stored in the cluster")
     mirror = _find_setting(document, "addons.embedded_registry_mirror.enabled")
     draft.put(spec_location("kubernetes.config.embedded-registry"), mirror.switch, mirror)

@@ -6,15 +6,15 @@ import posixpath
 import re
 
 from sloth import registry
-from sloth.operations.importing import kubernetes
-from sloth.operations.importing.charts import import_chart_values
-from sloth.operations.importing.draft import Draft, Item, spec_location
-from sloth.operations.importing.flags import split_flags
-from sloth.operations.importing.hosts import SET_PRIVATE_ADDRESS, Host, add_host_pools, import_bastion
-from sloth.operations.importing.kubernetes import MESH, TOOL_ONLY
-from sloth.operations.importing.pools import CONTROL, WORKER
-from sloth.operations.importing.setting import Setting
-from sloth.operations.importing.shell_commands import import_shell_commands
+from sloth.operations.importing import common_kubernetes_settings
+from sloth.operations.importing.add_ssh_host_pools import SET_PRIVATE_ADDRESS, Host, add_host_pools, import_bastion
+from sloth.operations.importing.common_kubernetes_settings import MESH, TOOL_ONLY
+from sloth.operations.importing.draft_spec import Draft, Item, spec_location
+from sloth.operations.importing.group_nodes_into_pools import CONTROL, WORKER
+from sloth.operations.importing.helm_values_without_secrets import import_chart_values
+from sloth.operations.importing.secret_free_shell_commands import import_shell_commands
+from sloth.operations.importing.setting_with_file_and_line import Setting
+from sloth.operations.importing.split_command_line_flags import split_flags
 from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _ROLES = {"controller": CONTROL, "controller+worker": CONTROL, "single": CONTROL, "worker": WORKER}
@@ -55,8 +55,8 @@ def convert_to_draft(draft: Draft, document: Setting) -> None:
     """Fill the draft from a k0sctl configuration."""
     k0s = document["spec.k0s"]
     config = k0s["config"] or next(filter(is_k0s_config, draft.roots), Setting())
-    kubernetes.import_cluster_name(draft, document["metadata.name"], "k0s-cluster")
-    kubernetes.import_version(draft, "kubeadm", k0s["version"])
+    common_kubernetes_settings.import_cluster_name(draft, document["metadata.name"], "k0s-cluster")
+    common_kubernetes_settings.import_version(draft, "kubeadm", k0s["version"])
     draft.note("kubeadm takes the place of k0s, and every controller is a node with a kubelet")
     draft.skip(TOOL_ONLY, k0s["versionChannel"], k0s["dynamicConfig"], config["apiVersion"], config["kind"], config["metadata"])
     draft.skip(TOOL_ONLY, *(document["spec.options"][name] for name in _TOOL_ONLY_OPTIONS))
@@ -104,7 +104,7 @@ def _read_host(draft: Draft, entry: Setting, profiles: Setting) -> Host:
         address, user, port = (bastion[name] for name in ("address", "user", "port"))
         import_bastion(draft, address.text, user.text or "root", port.number, address, user, port)
     _import_install_flags(draft, host, entry, profiles)
-    kubernetes.import_http_proxy(draft, entry["environment"])
+    common_kubernetes_settings.import_http_proxy(draft, entry["environment"])
     for file in entry["files"]:
         _import_host_file(draft, host, file)
     import_shell_commands(draft, host, entry["hooks.apply.before"], "before-join")
@@ -159,14 +159,16 @@ def _import_control_plane(draft: Draft, config: Setting) -> None:
     draft.skip(TOOL_ONLY, *(config[path] for path in _TOOL_ONLY_CONFIG_KEYS))
     draft.skip(MESH, config["konnectivity.adminPort"], config["konnectivity.agentPort"], config["storage.etcd.peerAddress"])
     draft.lose("sloth runs etcd on the control-plane nodes", config["storage.kine"], config["storage.etcd.externalCluster"])
-    draft.copy_all(kubernetes.SANS, config["api.sans"])
-    kubernetes.import_api_endpoint(draft, config["api.address"])
-    kubernetes.import_api_endpoint(draft, config["api.externalAddress"])
+    draft.copy_all(common_kubernetes_settings.SANS, config["api.sans"])
+    common_kubernetes_settings.import_api_endpoint(draft, config["api.address"])
+    common_kubernetes_settings.import_api_endpoint(draft, config["api.externalAddress"])
     for path, component in _COMPONENTS.items():
-        kubernetes.import_component_flags(draft, component, config[path]["extraArgs"].fields.items())
+        common_kubernetes_settings.import_component_flags(draft, component, config[path]["extraArgs"].fields.items())
     gates = [gate for gate in config["featureGates"] if not gate["components"]]
     sources = [gate[key] for gate in gates for key in ("name", "enabled")]
-    kubernetes.import_feature_gates(draft, {gate["name"].text: gate["enabled"].switch for gate in gates}, *sources)
+    common_kubernetes_settings.import_feature_gates(
+        draft, {gate["name"].text: gate["enabled"].switch for gate in gates}, *sources
+    )
 
 
 def _import_pod_network(draft: Draft, provider: Setting, helm: Setting) -> Setting | None:
@@ -177,9 +179,9 @@ def _import_pod_network(draft: Draft, provider: Setting, helm: Setting) -> Setti
     """
     chart = next(filter(_detect_pod_network, helm["charts"]), None) if provider.text == "custom" else None
     if chart is None:
-        kubernetes.import_pod_network(draft, provider.text or "kuberouter", provider)
+        common_kubernetes_settings.import_pod_network(draft, provider.text or "kuberouter", provider)
         return None
-    kubernetes.import_pod_network(draft, _detect_pod_network(chart), provider, chart["chartname"])
+    common_kubernetes_settings.import_pod_network(draft, _detect_pod_network(chart), provider, chart["chartname"])
     repository = _find_repository(chart, helm["repositories"])
     unneeded = [*(chart[key] for key in ("name", "namespace", "order", "timeout")), repository["name"], repository["url"]]
     draft.skip("sloth installs the pod network itself", *unneeded)
@@ -202,7 +204,7 @@ def _find_repository(chart: Setting, repositories: Setting) -> Setting:
 
 
 def _import_network(draft: Draft, network: Setting) -> None:
-    kubernetes.import_network_ranges(draft, network["podCIDR"], network["serviceCIDR"], network["clusterDomain"])
+    common_kubernetes_settings.import_network_ranges(draft, network["podCIDR"], network["serviceCIDR"], network["clusterDomain"])
     if network["dualStack.enabled"].switch:
         draft.lose("sloth has no IPv6 for pods and Services", network["dualStack"])
     proxy = network["kubeProxy"]
@@ -210,19 +212,19 @@ def _import_network(draft: Draft, network: Setting) -> None:
         draft.put(spec_location("network.kubeProxy.enabled"), False, proxy["disabled"])
         draft.skip("kube-proxy is disabled", proxy["mode"])
     else:
-        kubernetes.import_kube_proxy_mode(draft, proxy["mode"])
+        common_kubernetes_settings.import_kube_proxy_mode(draft, proxy["mode"])
         draft.copy_all(spec_location("network.kubeProxy.nodePortAddresses"), proxy["nodePortAddresses"])
     balancing = network["controlPlaneLoadBalancing"]
     for instance in balancing["keepalived.vrrpInstances"] if balancing["enabled"].switch else ():
-        draft.skip(kubernetes.OWN_TOKENS, instance["authPass"])
+        draft.skip(common_kubernetes_settings.OWN_TOKENS, instance["authPass"])
         for address in instance["virtualIPs"]:
-            if kubernetes.import_virtual_ip(draft, address, balancing["enabled"], balancing["type"]):
+            if common_kubernetes_settings.import_virtual_ip(draft, address, balancing["enabled"], balancing["type"]):
                 draft.copy(spec_location("kubernetes.api.virtualIP.interface"), instance["interface"])
 
 
 def _import_chart(draft: Draft, chart: Setting, repositories: Setting) -> None:
     release = chart["name"].text
-    name = kubernetes.to_dns_label(release)
+    name = common_kubernetes_settings.to_dns_label(release)
     if name in registry.names("addons"):
         name += "-chart"
     sources = [chart[key] for key in ("name", "chartname", "version", "namespace", "order")]

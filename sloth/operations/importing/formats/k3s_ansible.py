@@ -8,14 +8,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from sloth.operations.importing import k3s, kubernetes
-from sloth.operations.importing.ansible.inventory import Inventory
-from sloth.operations.importing.ansible.nodes import read_nodes, select_variables, skip_disabled_features
-from sloth.operations.importing.draft import Draft, spec_location
-from sloth.operations.importing.flags import split_flags
-from sloth.operations.importing.hosts import add_host_pools
-from sloth.operations.importing.pools import CONTROL
-from sloth.operations.importing.setting import Setting
+from sloth.operations.importing import common_kubernetes_settings, k3s_flags_and_config
+from sloth.operations.importing.add_ssh_host_pools import add_host_pools
+from sloth.operations.importing.ansible.convert_hosts_to_spec import read_nodes, select_variables, skip_disabled_features
+from sloth.operations.importing.ansible.inventory_model import Inventory
+from sloth.operations.importing.draft_spec import Draft, spec_location
+from sloth.operations.importing.group_nodes_into_pools import CONTROL
+from sloth.operations.importing.setting_with_file_and_line import Setting
+from sloth.operations.importing.split_command_line_flags import split_flags
 from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _SERVERS = ("server", "servers", "master", "masters", "k3s_server", "k3s_master")
@@ -41,24 +41,25 @@ def convert_to_draft(draft: Draft, inventory: Inventory, environment: Mapping[st
     """Fill the draft from a k3s-ansible inventory."""
     nodes = read_nodes(draft, inventory, environment, inventory.list_hosts(*_SERVERS), inventory.list_hosts(*_AGENTS))
     first = next(iter(nodes.values()))
-    kubernetes.import_cluster_name(draft, first["cluster_context"], "k3s")
-    kubernetes.import_version(draft, "k3s", first["k3s_version"])
+    common_kubernetes_settings.import_cluster_name(draft, first["cluster_context"], "k3s")
+    common_kubernetes_settings.import_version(draft, "k3s", first["k3s_version"])
     _import_network(draft, first)
     _import_api_endpoint(draft, first, [host.address.text for host in nodes])
-    k3s.import_registries(draft, read_embedded_yaml(first["registries_config_yaml"]))
+    k3s_flags_and_config.import_registries(draft, read_embedded_yaml(first["registries_config_yaml"]))
     if first["custom_registries"].switch:
-        draft.skip(kubernetes.TOOL_ONLY, first["custom_registries"])
-        k3s.import_registries(draft, read_embedded_yaml(first["custom_registries_yaml"]))
+        draft.skip(common_kubernetes_settings.TOOL_ONLY, first["custom_registries"])
+        k3s_flags_and_config.import_registries(draft, read_embedded_yaml(first["custom_registries_yaml"]))
     for host, variables in nodes.items():
         skip_disabled_features(draft, variables, _FEATURES)
         draft.skip_same_as_sloth(
             variables, {"api_port": 6443, "k3s_server_location": "/var/lib/rancher/k3s", "manage_firewall": False}
         )
         draft.skip(
-            kubernetes.TOOL_ONLY, *select_variables(variables, ("systemd_dir", "master_ip", "retry_count", "log_destination"))
+            common_kubernetes_settings.TOOL_ONLY,
+            *select_variables(variables, ("systemd_dir", "master_ip", "retry_count", "log_destination")),
         )
-        draft.skip(kubernetes.OWN_TOKENS, variables["token"], variables["k3s_token"])
-        draft.skip(kubernetes.MESH, variables["flannel_iface"])
+        draft.skip(common_kubernetes_settings.OWN_TOKENS, variables["token"], variables["k3s_token"])
+        draft.skip(common_kubernetes_settings.MESH, variables["flannel_iface"])
         host.carry_node_ip(draft, variables["k3s_node_ip"])
         draft.skip("it counts through the variables that use it", variables["extra_args"], variables["k3s_master_taint"])
         draft.lose("add the manifests as an addon with `path`", variables["extra_manifests"])
@@ -69,18 +70,18 @@ def convert_to_draft(draft: Draft, inventory: Inventory, environment: Mapping[st
             host.put(("host", "timezone"), zone.text, zone)
         side, other = ("server", "agent") if host.role == CONTROL else ("agent", "server")
         host.schedulable = True  # K3s does not taint its servers
-        flags = k3s.list_config_flags(read_embedded_yaml(variables[f"{side}_config_yaml"]))
-        k3s.import_node_flags(draft, host, flags + split_flags(variables[f"extra_{side}_args"]))
+        flags = k3s_flags_and_config.list_config_flags(read_embedded_yaml(variables[f"{side}_config_yaml"]))
+        k3s_flags_and_config.import_node_flags(draft, host, flags + split_flags(variables[f"extra_{side}_args"]))
         for setting in select_variables(variables, (f"extra_{other}_args", f"{other}_config_yaml")):
             setting.remark = f"no {other} has this value"
     add_host_pools(draft, list(nodes))
 
 
 def _import_network(draft: Draft, variables: Setting) -> None:
-    kubernetes.import_http_proxy(draft, variables["proxy_env"])
+    common_kubernetes_settings.import_http_proxy(draft, variables["proxy_env"])
     for name in ("cilium", "calico"):
         if variables[f"{name}_iface"]:
-            kubernetes.import_pod_network(draft, name, variables[f"{name}_iface"])
+            common_kubernetes_settings.import_pod_network(draft, name, variables[f"{name}_iface"])
             draft.copy(spec_location("network.pods"), variables["cluster_cidr"])
     ranges = variables["metal_lb_ip_range"]
     mode = variables["metal_lb_mode"]
@@ -88,7 +89,7 @@ def _import_network(draft: Draft, variables: Setting) -> None:
     if uses_bgp or variables["kube_vip_lb_ip_range"]:
         draft.lose("only MetalLB in layer 2 mode is carried over", ranges)
     elif ranges:
-        kubernetes.add_metallb(draft, ranges, mode)
+        common_kubernetes_settings.add_metallb(draft, ranges, mode)
         draft.skip_same_as_sloth(variables, {"metal_lb_type": "native"})
         draft.lose("the addon has the version of sloth's catalogue", *select_variables(variables, ("metal_lb_*_tag_version",)))
 
@@ -100,8 +101,8 @@ def _import_api_endpoint(draft: Draft, variables: Setting, addresses: list[str])
         if endpoint.text and endpoint.text in addresses:
             draft.skip("it is the address of a node", endpoint)
         elif is_virtual and variables["kube_vip_arp"].switch is not False:
-            if kubernetes.import_virtual_ip(draft, endpoint, variables["kube_vip_arp"]):
+            if common_kubernetes_settings.import_virtual_ip(draft, endpoint, variables["kube_vip_arp"]):
                 draft.copy(spec_location("kubernetes.api.virtualIP.interface"), variables["kube_vip_iface"])
                 draft.skip("keepalived takes the place of kube-vip", variables["kube_vip_tag_version"])
         else:
-            kubernetes.import_api_endpoint(draft, endpoint)
+            common_kubernetes_settings.import_api_endpoint(draft, endpoint)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import tomllib
 
-from sloth.operations.importing import kubernetes
-from sloth.operations.importing.draft import Draft, Item, spec_location
-from sloth.operations.importing.flags import Flags
-from sloth.operations.importing.pools import CONTROL, WORKER, Profile, add_pool, group_nodes_by_settings
-from sloth.operations.importing.setting import Setting
+from sloth.operations.importing import common_kubernetes_settings
+from sloth.operations.importing.draft_spec import Draft, Item, spec_location
+from sloth.operations.importing.group_nodes_into_pools import CONTROL, WORKER, Profile, add_pool, group_nodes_by_settings
+from sloth.operations.importing.setting_with_file_and_line import Setting
+from sloth.operations.importing.split_command_line_flags import Flags
 from sloth.operations.importing.yaml_reader import read_embedded_yaml
 
 _COMPONENTS = {"apiServer": "apiServer", "controllerManager": "controllerManager", "scheduler": "scheduler", "etcd.local": "etcd"}
@@ -22,11 +22,11 @@ def matches_format(document: Setting) -> bool:
 def convert_to_draft(draft: Draft, document: Setting) -> None:
     """Fill the draft from a kind configuration."""
     entries = list(document["nodes"]) or [Setting()]
-    kubernetes.import_cluster_name(draft, document["name"], "kind")
+    common_kubernetes_settings.import_cluster_name(draft, document["name"], "kind")
     _import_version_from_images(draft, [entry["image"] for entry in entries if entry["image"]])
     _import_network(draft, document["networking"])
     gates = document["featureGates"].fields
-    kubernetes.import_feature_gates(draft, {name: gate.switch for name, gate in gates.items()}, *gates.values())
+    common_kubernetes_settings.import_feature_gates(draft, {name: gate.switch for name, gate in gates.items()}, *gates.values())
     apis = document["runtimeConfig"].fields
     flag = ",".join(f"{name}={api.text}" for name, api in apis.items())
     draft.put(spec_location("kubernetes.apiServer.args.runtime-config"), flag, *apis.values())
@@ -53,18 +53,18 @@ def _import_version_from_images(draft: Draft, images: list[Setting]) -> None:
     official = [image for image in images if "kindest/node:" in image.text]
     draft.lose("sloth builds the image of its nodes", *(image for image in images if image not in official))
     for image in official or [Setting()]:
-        kubernetes.import_version(draft, "kubeadm", image)
+        common_kubernetes_settings.import_version(draft, "kubeadm", image)
 
 
 def _import_network(draft: Draft, network: Setting) -> None:
     draft.skip_same_as_sloth(network, {"ipFamily": "ipv4", "apiServerAddress": "127.0.0.1", "disableDefaultCNI": False})
-    kubernetes.import_network_ranges(draft, network["podSubnet"], network["serviceSubnet"], Setting())
-    kubernetes.import_kube_proxy_mode(draft, network["kubeProxyMode"])
+    common_kubernetes_settings.import_network_ranges(draft, network["podSubnet"], network["serviceSubnet"], Setting())
+    common_kubernetes_settings.import_kube_proxy_mode(draft, network["kubeProxyMode"])
     draft.copy_all(spec_location("network.resolver.search"), network["dnsSearch"])
     if network["dnsSearch"].value == []:
         draft.put(spec_location("network.resolver.search"), [], network["dnsSearch"])
     if network["disableDefaultCNI"].switch:
-        kubernetes.import_pod_network(draft, "none", network["disableDefaultCNI"])
+        common_kubernetes_settings.import_pod_network(draft, "none", network["disableDefaultCNI"])
 
 
 def _read_node(draft: Draft, entry: Setting, role: str) -> Profile:
@@ -101,14 +101,16 @@ def _import_port_mapping(draft: Draft, mapping: Setting) -> None:
 def _import_kubeadm_patch(draft: Draft, node: Profile, patch: Setting, *, is_first: bool) -> None:
     kind = patch["kind"].text
     if kind == "ClusterConfiguration" and is_first:  # `kubeadm join` ignores it
-        draft.copy_all(kubernetes.SANS, patch["apiServer.certSANs"])
+        draft.copy_all(common_kubernetes_settings.SANS, patch["apiServer.certSANs"])
         draft.copy(spec_location("network.dnsDomain"), patch["networking.dnsDomain"])
         for path, component in _COMPONENTS.items():
-            kubernetes.import_component_flags(draft, component, _list_kubeadm_flags(draft, patch[path]["extraArgs"]))
+            common_kubernetes_settings.import_component_flags(
+                draft, component, _list_kubeadm_flags(draft, patch[path]["extraArgs"])
+            )
     elif kind == "KubeletConfiguration":
         node.add_kubelet_config(draft, patch)
     elif kind == "KubeProxyConfiguration":
-        kubernetes.import_kube_proxy_mode(draft, patch["mode"])
+        common_kubernetes_settings.import_kube_proxy_mode(draft, patch["mode"])
     elif kind == ("InitConfiguration" if is_first else "JoinConfiguration"):
         taints = patch["nodeRegistration.taints"]
         if isinstance(taints.value, list):  # they replace the control plane's own
@@ -116,7 +118,7 @@ def _import_kubeadm_patch(draft: Draft, node: Profile, patch: Setting, *, is_fir
             node.sources.append(taints)
             node.add_taints(taints)
         node.add_kubelet_flags(draft, _list_kubeadm_flags(draft, patch["nodeRegistration.kubeletExtraArgs"]))
-    draft.skip(kubernetes.TOOL_ONLY, patch["kind"], patch["apiVersion"], patch["metadata.name"])
+    draft.skip(common_kubernetes_settings.TOOL_ONLY, patch["kind"], patch["apiVersion"], patch["metadata.name"])
 
 
 def _list_kubeadm_flags(draft: Draft, arguments: Setting) -> Flags:
@@ -135,4 +137,4 @@ def _import_registry_mirrors(draft: Draft, patch: Setting) -> None:
         return
     for plugin in patch.add_part(data)["plugins"].children() if data else ():
         for name, mirror in plugin["registry.mirrors"].fields.items():
-            kubernetes.import_registry_mirrors(draft, name, mirror["endpoint"])
+            common_kubernetes_settings.import_registry_mirrors(draft, name, mirror["endpoint"])

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from sloth.operations.importing import kubernetes
-from sloth.operations.importing.ansible.inventory import Inventory
-from sloth.operations.importing.ansible.nodes import read_nodes, select_variables, skip_disabled_features
-from sloth.operations.importing.draft import Draft, spec_location
-from sloth.operations.importing.flags import split_flags
-from sloth.operations.importing.hosts import Host, add_host_pools
-from sloth.operations.importing.setting import Setting
+from sloth.operations.importing import common_kubernetes_settings
+from sloth.operations.importing.add_ssh_host_pools import Host, add_host_pools
+from sloth.operations.importing.ansible.convert_hosts_to_spec import read_nodes, select_variables, skip_disabled_features
+from sloth.operations.importing.ansible.inventory_model import Inventory
+from sloth.operations.importing.draft_spec import Draft, spec_location
+from sloth.operations.importing.setting_with_file_and_line import Setting
+from sloth.operations.importing.split_command_line_flags import split_flags
 
 _CONTROL = ("kube_control_plane", "kube-master", "kube_master")
 _WORKERS = ("kube_node", "kube-node")
@@ -96,15 +96,17 @@ def convert_to_draft(draft: Draft, inventory: Inventory, environment: Mapping[st
         draft.note("the group etcd is not carried over: sloth runs etcd on exactly the control-plane nodes")
     nodes = read_nodes(draft, inventory, environment, control, inventory.list_hosts(*_WORKERS))
     first = next(iter(nodes.values()))
-    kubernetes.import_cluster_name(draft, Setting(), "kubespray")
-    kubernetes.import_version(draft, "kubeadm", first["kube_version"])
+    common_kubernetes_settings.import_cluster_name(draft, Setting(), "kubespray")
+    common_kubernetes_settings.import_version(draft, "kubeadm", first["kube_version"])
     _import_control_plane(draft, first)
     _import_network(draft, first)
     _import_pod_network(draft, list(nodes.values()), has_reflectors=bool(inventory.list_hosts("calico_rr")))
     for mirror in first["containerd_registries_mirrors"]:
         # A mirror that may only serve layers must not resolve tags.
         trusted = [host for host in mirror["mirrors"] if not host["capabilities"] or "resolve" in str(host.plain())]
-        kubernetes.import_registry_mirrors(draft, mirror["prefix"].text, (host["host"] for host in trusted), mirror["prefix"])
+        common_kubernetes_settings.import_registry_mirrors(
+            draft, mirror["prefix"].text, (host["host"] for host in trusted), mirror["prefix"]
+        )
     for host, variables in nodes.items():
         _skip_unneeded(draft, variables)
         _import_node_settings(draft, host, variables)
@@ -115,8 +117,8 @@ def convert_to_draft(draft: Draft, inventory: Inventory, environment: Mapping[st
 def _skip_unneeded(draft: Draft, variables: Setting) -> None:
     skip_disabled_features(draft, variables, _FEATURES)
     draft.skip_same_as_sloth(variables, _SLOTH_DEFAULTS)
-    draft.skip(kubernetes.TOOL_ONLY, *select_variables(variables, _TOOL_ONLY_VARIABLES))
-    draft.skip(kubernetes.OWN_TOKENS, variables["kubeadm_certificate_key"])
+    draft.skip(common_kubernetes_settings.TOOL_ONLY, *select_variables(variables, _TOOL_ONLY_VARIABLES))
+    draft.skip(common_kubernetes_settings.OWN_TOKENS, variables["kubeadm_certificate_key"])
     draft.skip("it follows from the network of Services", *select_variables(variables, ("kube_apiserver_ip", "skydns_server*")))
     draft.skip("only ipvs needs it", variables["kube_proxy_strict_arp"])
     if variables["container_manager"].text != "docker":
@@ -147,17 +149,19 @@ def _import_node_settings(draft: Draft, host: Host, variables: Setting) -> None:
 
 
 def _import_control_plane(draft: Draft, variables: Setting) -> None:
-    draft.copy_all(kubernetes.SANS, variables["supplementary_addresses_in_ssl_keys"])
-    kubernetes.import_api_endpoint(draft, variables["apiserver_loadbalancer_domain_name"])
-    kubernetes.import_api_endpoint(draft, variables["loadbalancer_apiserver.address"])
+    draft.copy_all(common_kubernetes_settings.SANS, variables["supplementary_addresses_in_ssl_keys"])
+    common_kubernetes_settings.import_api_endpoint(draft, variables["apiserver_loadbalancer_domain_name"])
+    common_kubernetes_settings.import_api_endpoint(draft, variables["loadbalancer_apiserver.address"])
     switches = [variables[name] for name in ("kube_vip_enabled", "kube_vip_controlplane_enabled", "kube_vip_arp_enabled")]
     is_announced = all(switch.switch for switch in switches) and not variables["kube_vip_bgp_enabled"].switch
     if is_announced:  # otherwise the address may belong to a load balancer
         address = variables["kube_vip_address"] or variables["loadbalancer_apiserver.address"]
-        if kubernetes.import_virtual_ip(draft, address, *switches):
+        if common_kubernetes_settings.import_virtual_ip(draft, address, *switches):
             draft.copy(spec_location("kubernetes.api.virtualIP.interface"), variables["kube_vip_interface"])
     for name, component in _COMPONENTS.items():
-        kubernetes.import_component_flags(draft, component, variables[f"kube_kubeadm_{name}_extra_args"].fields.items())
+        common_kubernetes_settings.import_component_flags(
+            draft, component, variables[f"kube_kubeadm_{name}_extra_args"].fields.items()
+        )
     draft.copy(spec_location("kubernetes.apiServer.args.service-node-port-range"), variables["kube_apiserver_node_port_range"])
     plugins = variables["kube_apiserver_enable_admission_plugins"]
     draft.put(
@@ -165,7 +169,7 @@ def _import_control_plane(draft: Draft, variables: Setting) -> None:
     )
     gates = variables["kube_feature_gates"]
     pairs = [gate.text.partition("=") for gate in gates]
-    kubernetes.import_feature_gates(draft, {name: Setting(value).switch for name, _, value in pairs}, *gates)
+    common_kubernetes_settings.import_feature_gates(draft, {name: Setting(value).switch for name, _, value in pairs}, *gates)
     if variables["kube_oidc_auth"].switch:
         draft.lose(
             "set spec.access.oidc, whose claims and prefixes have other defaults", *select_variables(variables, ("kube_oidc_*",))
@@ -183,11 +187,11 @@ def _import_dns_resolver(draft: Draft, variables: Setting) -> None:
 
 
 def _import_network(draft: Draft, variables: Setting) -> None:
-    kubernetes.import_network_ranges(
+    common_kubernetes_settings.import_network_ranges(
         draft, variables["kube_pods_subnet"], variables["kube_service_addresses"], variables["dns_domain"]
     )
     draft.copy(spec_location("network.dnsDomain"), variables["cluster_name"])
-    kubernetes.import_http_proxy(draft, variables)
+    common_kubernetes_settings.import_http_proxy(draft, variables)
     _import_dns_resolver(draft, variables)
     removals = [variables["kube_proxy_remove"]]
     if variables["kube_network_plugin"].text == "cilium":
@@ -196,7 +200,7 @@ def _import_network(draft: Draft, variables: Setting) -> None:
         draft.put(spec_location("network.kubeProxy.enabled"), False, *removals)
         draft.skip("kube-proxy is disabled", variables["kube_proxy_mode"])
         return
-    kubernetes.import_kube_proxy_mode(draft, variables["kube_proxy_mode"])
+    common_kubernetes_settings.import_kube_proxy_mode(draft, variables["kube_proxy_mode"])
     for setting in (*variables["kube_proxy_nodeport_addresses"], *variables["kube_proxy_nodeport_addresses_cidr"]):
         for network in setting.text.strip("[] ").split(","):  # the sample's template gives `[10.0.0.0/24]` as a text
             draft.append(spec_location("network.kubeProxy.nodePortAddresses"), network.strip(), setting)
@@ -212,12 +216,12 @@ def _import_pod_network(draft: Draft, nodes: Sequence[Setting], *, has_reflector
     settings = [setting for variables in nodes for setting in select_variables(variables, _CALICO_VARIABLES)]
     untouched = [variables[key] for variables in nodes for key, text in _SAMPLE_OF_CALICO.items() if variables[key].text == text]
     if name != "calico" or has_reflectors or any(setting and setting not in untouched for setting in settings):
-        kubernetes.import_pod_network(draft, name, plugin)
+        common_kubernetes_settings.import_pod_network(draft, name, plugin)
         return
     if not plugin.unknown:
-        draft.skip(kubernetes.OWN_POD_NETWORK, plugin)
-    draft.skip(kubernetes.OWN_POD_NETWORK, *settings)
-    kubernetes.add_addon(draft, "network-policy")
+        draft.skip(common_kubernetes_settings.OWN_POD_NETWORK, plugin)
+    draft.skip(common_kubernetes_settings.OWN_POD_NETWORK, *settings)
+    common_kubernetes_settings.add_addon(draft, "network-policy")
     draft.note(
         "sloth's pod network and the addon network-policy take the place of Calico, which is kubespray's default; "
         "if you use Calico's own kinds of policies, put `cni: calico` into spec.network instead of that addon"
@@ -227,9 +231,9 @@ def _import_pod_network(draft: Draft, nodes: Sequence[Setting], *, has_reflector
 def _import_addons(draft: Draft, variables: Setting) -> None:
     for name, addon in _ADDONS.items():
         if variables[name].switch:
-            kubernetes.add_addon(draft, addon, variables[name])
+            common_kubernetes_settings.add_addon(draft, addon, variables[name])
         elif variables[name].switch is False and addon in ("metrics-server", "local-path"):  # sloth's defaults
-            kubernetes.add_addon(draft, addon, variables[name], enabled=False)
+            common_kubernetes_settings.add_addon(draft, addon, variables[name], enabled=False)
         elif variables[name].switch is False:
             draft.skip("sloth does the same", variables[name])
     if variables["ingress_nginx_enabled"].switch:
@@ -251,5 +255,5 @@ def _import_metallb(draft: Draft, variables: Setting) -> None:
             sources += [name, pool["auto_assign"]]
         else:
             draft.lose("the addon has one pool, so any Service could get these addresses", name, pool)
-    kubernetes.add_metallb(draft, ranges, *sources)
+    common_kubernetes_settings.add_metallb(draft, ranges, *sources)
     draft.skip_same_as_sloth(variables, {"metallb_speaker_enabled": True, "metallb_protocol": "layer2"})

@@ -7,8 +7,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from sloth.files.atomic_write import explain_write_errors
-from sloth.model.options import Options, Outcome
-from sloth.operations.micro.dependencies.declarations import (
+from sloth.model.common_command_options import Options, Outcome
+from sloth.operations.micro.dependencies.choose_python_version import choose_interpreter
+from sloth.operations.micro.dependencies.keep_indexes_on_relock import renew_lock
+from sloth.operations.micro.dependencies.pinned_framework_libraries import install_pins, read_pins
+from sloth.operations.micro.dependencies.read_and_check_declarations import (
     OWN_NAMES,
     check_declarations,
     list_installed_packages,
@@ -18,11 +21,8 @@ from sloth.operations.micro.dependencies.declarations import (
     parse_requirement_name,
     raise_source_problems,
 )
-from sloth.operations.micro.dependencies.interpreter import choose_interpreter
-from sloth.operations.micro.dependencies.pins import install_pins, read_pins
-from sloth.operations.micro.dependencies.relock import renew_lock
 from sloth.operations.micro.dependencies.uv import configure_uv, find_lock
-from sloth.operations.micro.project import LINKED, PACKAGE, Project, load_project
+from sloth.operations.micro.load_project import LINKED, PACKAGE, Project, load_project
 
 
 def install_project(options: Options, *, update: bool) -> Outcome:

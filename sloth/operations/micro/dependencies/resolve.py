@@ -10,7 +10,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from sloth.operations.micro.dependencies.declarations import (
+from sloth.operations.micro.dependencies.pinned_framework_libraries import read_pins
+from sloth.operations.micro.dependencies.read_and_check_declarations import (
     OWN_NAMES,
     list_installed_packages,
     locate_requirement,
@@ -18,9 +19,8 @@ from sloth.operations.micro.dependencies.declarations import (
     raise_source_problems,
     read_pyproject_table,
 )
-from sloth.operations.micro.dependencies.pins import read_pins
 from sloth.operations.micro.dependencies.uv import Uv, list_setting_files
-from sloth.operations.micro.project import FILE, Project
+from sloth.operations.micro.load_project import FILE, Project
 
 Package = dict[str, Any]
 

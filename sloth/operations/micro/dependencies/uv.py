@@ -17,7 +17,7 @@ from typing import Any
 from uv import find_uv_bin
 
 from sloth.errors import MachinesError
-from sloth.files.progress_timeout import run_while_writing
+from sloth.files.run_download_until_stalled import run_while_writing
 from sloth.model.redaction import redact
 from sloth.model.timeout_factor import stretched
 

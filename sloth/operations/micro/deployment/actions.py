@@ -8,48 +8,48 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import ConfigError, KubernetesError
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.manifests_api_types import Proposal
 from sloth.kube.wire import Object
 from sloth.model.architecture import AMD64
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import pluralize
 from sloth.model.timeout_factor import stretched
 from sloth.operations.micro.deploy_settings import read_deploy_settings
 from sloth.operations.micro.deployment import (
-    broker_choice,
+    build_and_find_gateway,
+    check_removed_event_handlers,
+    choose_event_broker,
     database,
-    gateway,
-    history,
     ingress,
     plan,
     route_checks,
     sharing_checks,
-    subscriptions,
+    store_rollback_versions,
 )
 from sloth.operations.micro.deployment.broker_objects import event_mover_name, plain_nats_name
-from sloth.operations.micro.deployment.gateway_exposure import choose_service_type
-from sloth.operations.micro.deployment.migration import Migration, create_migration_job
+from sloth.operations.micro.deployment.check_asgi_apps_under_prefix import check_prefixed_apps
+from sloth.operations.micro.deployment.choose_gateway_service_type import choose_service_type
+from sloth.operations.micro.deployment.common_workload_objects import Home
+from sloth.operations.micro.deployment.database_migration_job import Migration, create_migration_job
+from sloth.operations.micro.deployment.list_accepted_gateway_routes import list_deployed_routes
 from sloth.operations.micro.deployment.network_policies import refuse_unprotected_trust
-from sloth.operations.micro.deployment.path_prefixes import check_prefixed_apps
-from sloth.operations.micro.deployment.readiness import wait_for_gateway_response, wait_until_pods_gone
-from sloth.operations.micro.deployment.release import Release, choose_namespace
+from sloth.operations.micro.deployment.read_project_for_deploy import Release, choose_namespace
 from sloth.operations.micro.deployment.rollout import Rollout
-from sloth.operations.micro.deployment.routes import list_deployed_routes
 from sloth.operations.micro.deployment.service_objects import create_environment, create_services
 from sloth.operations.micro.deployment.signing_keys import ensure_login_key, trust_own_key
 from sloth.operations.micro.deployment.target_cluster import Target, TargetOptions, open_target
-from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.delivery import (
+from sloth.operations.micro.deployment.wait_for_pods import wait_for_gateway_response, wait_until_pods_gone
+from sloth.operations.micro.format_gateway_routes import format_refusal
+from sloth.operations.micro.images.deliver_to_nodes import (
     Delivery,
     RegistryDelivery,
     SshDelivery,
     cannot_deliver_error,
     find_image_load_tool,
 )
-from sloth.operations.micro.project import load_project
-from sloth.operations.micro.route_list import format_refusal
+from sloth.operations.micro.load_project import load_project
+from sloth.runtime.check_network_policy_enforced import explain_unenforced
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.network_policies import explain_unenforced
 
 _SHARED_IMAGES = ("python", "sloth-micro", "envoy", "nats")
 _MIGRATION_SECONDS = 300  # also with `--wait 0`: the rollout depends on it
@@ -59,14 +59,14 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
     """Deploy a release to the cluster. Nothing changes before the whole plan is known and shown. Raises SlothError."""
     user, name, namespace = release.options.user, release.project.name, release.namespace
     with open_target(release.options, release.request.where) as target:
-        delivery, installed = _choose_delivery(release, target), gateway.find_gateway(target)
+        delivery, installed = _choose_delivery(release, target), build_and_find_gateway.find_gateway(target)
         shared = sharing_checks.select_shared_gateway(release, installed)
         release = ingress.resolve_ingress_settings(release, target, installed)
         _check_other_deployments(release, target, shared)
-        broker = broker_choice.choose_broker(release, target)
+        broker = choose_event_broker.choose_broker(release, target)
         images = release.build(target.architecture, gateway=release.settings.gateway and not shared, own=target.own)
         home = replace(release.create_home(images, delivery.registry), broker=broker)
-        broker_choice.warn_without_fsync(release, broker, images)
+        choose_event_broker.warn_without_fsync(release, broker, images)
         route_checks.check_others_rate_limits(release, target, None if shared else installed)
         objects, serving = _create_objects(release, target, home, shared)
         job = create_migration_job(release, home) if release.project.migrate else None
@@ -117,7 +117,7 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
 def _clean_up_after_deploy(target: Target, project: str, delivery: Delivery, changes: Sequence[dict[str, Any]]) -> None:
     if isinstance(delivery, SshDelivery):
         _remove_unused_images(target, project)
-    if gateway.is_gateway_deleted(changes):
+    if build_and_find_gateway.is_gateway_deleted(changes):
         target.open_port(None)
 
 
@@ -128,7 +128,7 @@ def _await_address(release: Release, target: Target, objects: Sequence[Object], 
         release.options.user.warn(f"{address} does not respond from this machine yet")
 
 
-def _check_other_deployments(release: Release, target: Target, shared: gateway.InstalledGateway | None) -> None:
+def _check_other_deployments(release: Release, target: Target, shared: build_and_find_gateway.InstalledGateway | None) -> None:
     """Check for conflicts with other deployments on the cluster, and refuse or warn. Raises SlothError."""
     check_prefixed_apps(release, target)
     sharing_checks.warn_of_gateway_omissions(release, shared)
@@ -141,9 +141,9 @@ def _check_unhandled_events(
     release: Release, target: Target, objects: Sequence[Object], changes: Sequence[dict[str, Any]], *, is_allowed: bool
 ) -> None:
     """Refuse or announce each way in which a deploy leaves events unhandled. Raises SlothError."""
-    broker_choice.refuse_lost_events(release, changes, is_allowed=is_allowed)
-    subscriptions.check_subscriptions(release, target, is_allowed=is_allowed)
-    subscriptions.warn_of_broker_change(release, target, objects)
+    choose_event_broker.refuse_lost_events(release, changes, is_allowed=is_allowed)
+    check_removed_event_handlers.check_subscriptions(release, target, is_allowed=is_allowed)
+    check_removed_event_handlers.warn_of_broker_change(release, target, objects)
 
 
 def _format_plan(release: Release, target: Target, home: Home, changes: Sequence[dict[str, Any]]) -> str:
@@ -161,7 +161,7 @@ def _format_plan(release: Release, target: Target, home: Home, changes: Sequence
 def _list_deletions_to_confirm(home: Home, changes: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return the deletions that need the user's consent."""
     deleted = [each for each in changes if each["action"] == "delete"]
-    return [each for each in deleted if not broker_choice.is_move_cleanup(each, home.project, home.broker)]
+    return [each for each in deleted if not choose_event_broker.is_move_cleanup(each, home.project, home.broker)]
 
 
 def _roll_out(
@@ -177,15 +177,15 @@ def _roll_out(
     try:
         rollout.run(gateway_last=gateway_last, is_final=is_final)
         if home.is_moving and wait:
-            broker_choice.wait_for_jetstream_move(release, target, stretched(wait))
+            choose_event_broker.wait_for_jetstream_move(release, target, stretched(wait))
             is_unfinished = False
     finally:
         if is_unfinished:
-            broker_choice.warn_of_unfinished_move(release)
+            choose_event_broker.warn_of_unfinished_move(release)
 
 
 def _finish_jetstream_move(
-    release: Release, target: Target, home: Home, shared: gateway.InstalledGateway | None, wait: float
+    release: Release, target: Target, home: Home, shared: build_and_find_gateway.InstalledGateway | None, wait: float
 ) -> list[dict[str, Any]]:
     """Delete the plain NATS server and the event mover after a move to JetStream, and return the changes. Raises SlothError."""
     moved = replace(home, broker=home.broker and replace(home.broker, stage="jetstream"))
@@ -196,8 +196,8 @@ def _finish_jetstream_move(
 
 
 def _create_objects(
-    release: Release, target: Target, home: Home, shared: gateway.InstalledGateway | None
-) -> tuple[list[Object], gateway.InstalledGateway | None]:
+    release: Release, target: Target, home: Home, shared: build_and_find_gateway.InstalledGateway | None
+) -> tuple[list[Object], build_and_find_gateway.InstalledGateway | None]:
     """Return the release's Kubernetes objects, and the gateway that will serve the release.
 
     Behind another project's gateway, services trust that gateway's token issuer, unless the services have their own issuer.
@@ -220,11 +220,15 @@ def _create_objects(
     settings, key = (settings, []) if settings.jwt else trust_own_key(target, home, settings)
     kind = choose_service_type(release, target)
     services = create_services(release, home, create_environment(release, home, settings))
-    own = gateway.create_gateway(home, settings, release.settings.gateway_replicas, kind, is_local=target.is_local)
-    return [*keys, *services, *key, *own, *templated], gateway.InstalledGateway(home.project, home.namespace, settings)
+    own = build_and_find_gateway.create_gateway(home, settings, release.settings.gateway_replicas, kind, is_local=target.is_local)
+    return [*keys, *services, *key, *own, *templated], build_and_find_gateway.InstalledGateway(
+        home.project, home.namespace, settings
+    )
 
 
-def _check_gateway(release: Release, target: Target, serving: gateway.InstalledGateway | None, objects: Sequence[Object]) -> None:
+def _check_gateway(
+    release: Release, target: Target, serving: build_and_find_gateway.InstalledGateway | None, objects: Sequence[Object]
+) -> None:
     """Check that the gateway will serve the routes, and that only the gateway can connect to the services. Raises SlothError."""
     if serving and serving.settings:
         route_checks.check_planned_routes(release, target, serving, objects)
@@ -310,12 +314,16 @@ def show_and_confirm_plan(
     target: Target,
     shown: str,
     changes: Sequence[dict[str, Any]],
-    installed: gateway.InstalledGateway | None,
+    installed: build_and_find_gateway.InstalledGateway | None,
     *,
     yes: bool,
 ) -> None:
     """Show the plan, and ask if it deletes something. Raises UsageError."""
-    if installed and gateway.is_gateway_deleted(changes) and (others := gateway.list_other_projects_services(target, installed)):
+    if (
+        installed
+        and build_and_find_gateway.is_gateway_deleted(changes)
+        and (others := build_and_find_gateway.list_other_projects_services(target, installed))
+    ):
         shown += f"\nThese services of others lose the gateway: {', '.join(others)}"
     if not yes and any(each["action"] == "delete" for each in changes):
         confirm(options.user, f"{shown}\nDelete what is marked with - ?")
@@ -329,7 +337,7 @@ def _remove_unused_images(target: Target, project: str) -> None:
     Images of ReplicaSets and of the history stay for a rollback.
     """
     kinds = ("pods", "replicasets", "deployments", "statefulsets", "daemonsets", "jobs", "cronjobs")
-    lists, kept = list(map(target.list_all, kinds)), history.list_rollback_images(target)
+    lists, kept = list(map(target.list_all, kinds)), store_rollback_versions.list_rollback_images(target)
     if target.own and kept is not None and None not in lists:
         workloads = [each["spec"].get("jobTemplate", each) for found in lists for each in found or ()]
         specs = [each["spec"].get("template", each)["spec"] for each in workloads]
@@ -338,7 +346,7 @@ def _remove_unused_images(target: Target, project: str) -> None:
 
 
 def _build_deploy_outcome(release: Release, target: Target, data: dict[str, Any]) -> Outcome:
-    name, installed = release.project.name, gateway.find_gateway(target)
+    name, installed = release.project.name, build_and_find_gateway.find_gateway(target)
     sent = f"{data['uploadedBytes'] / 1e6:.2f} MB of images uploaded" if data["uploadedBytes"] else "no image uploaded"
     lines = [f"{name}: {pluralize(len(data['changes']), 'change') if data['changes'] else 'nothing to change'}, {sent}"]
     data |= {"address": "", "routes": [], "refused": []}
@@ -346,7 +354,7 @@ def _build_deploy_outcome(release: Release, target: Target, data: dict[str, Any]
         lines.append("gateway: none that you may see")
     else:
         listed = list_deployed_routes(target, installed, release.namespace)
-        data |= {"address": gateway.find_address(target, installed), **listed.as_data()}
+        data |= {"address": build_and_find_gateway.find_address(target, installed), **listed.as_data()}
         counted = f"{pluralize(len(listed.routes), 'route')} accepted"
         lines += [format_refusal(each) for each in listed.refused]
         if release.settings.domain:
@@ -359,7 +367,7 @@ def _build_deploy_outcome(release: Release, target: Target, data: dict[str, Any]
             lines.append(f"gateway: {data['address']} ({counted})")
         else:
             lines.append(f"gateway: {counted}; it has no address that this machine reaches")
-            lines.append(f"next: {target.complete_hint(gateway.suggest_port_forward(installed))}")
+            lines.append(f"next: {target.complete_hint(build_and_find_gateway.suggest_port_forward(installed))}")
     return Outcome("ServicesDeployed", data=data, text="\n".join(lines))
 
 
@@ -393,13 +401,13 @@ def undeploy(options: Options, where: TargetOptions, *, dry_run: bool, yes: bool
         shown = "\n".join([shown, *database.describe_kept_databases(proposal)])
         if dry_run or not (changes or proposal.plan.before):
             return Outcome("ServicesPlan", data=data, text=shown)
-        show_and_confirm_plan(options, target, shown, changes, gateway.find_gateway(target), yes=yes)
+        show_and_confirm_plan(options, target, shown, changes, build_and_find_gateway.find_gateway(target), yes=yes)
         migration.apply(stretched(_MIGRATION_SECONDS), options.user.notify)
-        history.delete_history(target, name, namespace)
+        store_rollback_versions.delete_history(target, name, namespace)
         if proposal.plan.before:
             target.client.manifests.apply(proposal)
             target.client.delete("configmaps", plan.manifest_set_name(name), namespace)
-        if gateway.is_gateway_deleted(changes):
+        if build_and_find_gateway.is_gateway_deleted(changes):
             target.open_port(None)
         if target.own:
             wait_until_pods_gone(target.client, name, namespace)

@@ -6,9 +6,9 @@ import json
 
 from sloth.kube.wire import Object
 from sloth.kube.workloads.quantity import parse_quantity
+from sloth.operations.micro.deployment.common_workload_objects import SERVICE_PORT, Home, OwnBroker, create_probes
 from sloth.operations.micro.deployment.network_policies import create_policy
-from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.workload import SERVICE_PORT, Home, OwnBroker, create_probes
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
 
 CLAIM = "PersistentVolumeClaim"
 _PORT, _MONITOR = 4222, 8222

@@ -8,7 +8,7 @@ from sloth.errors import ConnectError
 from sloth.kube.wire import Object
 from sloth.micro import kept_events
 from sloth.micro.kept_events import Answer, Request
-from sloth.micro.routes import PROJECT_LABEL
+from sloth.micro.route_types_and_checks import PROJECT_LABEL
 from sloth.model.text_formatting import make_printable
 from sloth.operations.micro.deployment.target_cluster import Target
 

@@ -9,20 +9,20 @@ from typing import Any
 
 import msgspec
 
-from sloth.files.yaml_writer import yaml_text
+from sloth.files.go_safe_yaml_writer import yaml_text
 from sloth.kube.wire import Object
-from sloth.micro.routes import PROJECT_LABEL
-from sloth.operations.micro.deployment import gateway
+from sloth.micro.route_types_and_checks import PROJECT_LABEL
+from sloth.operations.micro.deployment import build_and_find_gateway
 from sloth.operations.micro.deployment.broker_objects import format_plain_nats_url, plain_nats_name
+from sloth.operations.micro.deployment.check_asgi_apps_under_prefix import render_prefix_guard
+from sloth.operations.micro.deployment.choose_gateway_service_type import CHOICES, find_configured_service_type
+from sloth.operations.micro.deployment.common_workload_objects import Home
 from sloth.operations.micro.deployment.database import add_database_wait, create_database
-from sloth.operations.micro.deployment.gateway_exposure import CHOICES, find_configured_service_type
+from sloth.operations.micro.deployment.database_migration_job import create_migration_job
 from sloth.operations.micro.deployment.ingress import create_ingress
-from sloth.operations.micro.deployment.migration import create_migration_job
 from sloth.operations.micro.deployment.network_policies import allows_only_gateway
-from sloth.operations.micro.deployment.path_prefixes import render_prefix_guard
-from sloth.operations.micro.deployment.release import Release
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
 from sloth.operations.micro.deployment.service_objects import create_environment, create_services
-from sloth.operations.micro.deployment.workload import Home
 from sloth.operations.micro.images.project_files import EXPORT_HEADER
 
 _AUTH = {"issuer": "issuer", "audience": "audience", "jwks": "jwks", "roles_claim": "rolesClaim"}  # setting -> value
@@ -137,7 +137,7 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
     if release.settings.domain:
         guard += _DOMAIN_GUARD % {"namespace": home.namespace}
     if release.settings.gateway and not find_configured_service_type(release):
-        guard += _BALANCER_GUARD % {"gateway": gateway.NAME, "choices": CHOICES.replace('"', r"\"")}
+        guard += _BALANCER_GUARD % {"gateway": build_and_find_gateway.NAME, "choices": CHOICES.replace('"', r"\"")}
     if release.project.migrate:
         job = create_migration_job(release, marked)
         add_database_wait(job, marked)
@@ -162,11 +162,11 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
 
 def _create_gateway(release: Release, home: Home, template: _Template) -> list[Object]:
     kind, settings = template.quote(".Values.gateway.serviceType"), 'include "gateway.settings" .'
-    objects = gateway.create_gateway(home, release.gateway, release.settings.gateway_replicas, kind)
+    objects = build_and_find_gateway.create_gateway(home, release.gateway, release.settings.gateway_replicas, kind)
     by_kind = {each["kind"]: each for each in objects}
     by_kind["Service"]["spec"]["externalTrafficPolicy"] = "Local"
-    by_kind["ConfigMap"]["data"][gateway.SETTINGS_KEY] = template.quote(settings)
-    by_kind["Deployment"]["spec"]["template"]["metadata"]["annotations"][gateway.CHECKSUM] = template.quote(
+    by_kind["ConfigMap"]["data"][build_and_find_gateway.SETTINGS_KEY] = template.quote(settings)
+    by_kind["Deployment"]["spec"]["template"]["metadata"]["annotations"][build_and_find_gateway.CHECKSUM] = template.quote(
         f"{settings} | sha256sum"
     )
     return objects

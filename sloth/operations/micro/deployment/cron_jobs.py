@@ -9,8 +9,8 @@ from sloth.applications.command_splitting import split_command
 from sloth.applications.render import render_cron_job
 from sloth.kube.wire import Object
 from sloth.operations.micro.deploy_settings import Workload
-from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.workload import Home
+from sloth.operations.micro.deployment.common_workload_objects import Home
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
 
 
 def create_cron_jobs(release: Release, home: Home, environment: Mapping[str, str], account: str) -> list[Object]:

@@ -10,24 +10,24 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.addon_manager.data_loss_guard import refuse_other_major
-from sloth.addon_manager.render import DATABASE
-from sloth.addon_manager.source import with_changes
+from sloth.addon_manager.manifest_source_protocols import with_changes
+from sloth.addon_manager.render_manifest_templates import DATABASE
 from sloth.applications import postgres
 from sloth.applications.application import DATABASE_URL
 from sloth.errors import ConfigError, KubernetesError, SlothError
-from sloth.kube.applying.plan import Change
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.plan_types import Change
 from sloth.kube.wire import Object
-from sloth.micro.routes import PROJECT_LABEL
-from sloth.model.event import Activity
+from sloth.micro.route_types_and_checks import PROJECT_LABEL
+from sloth.model.progress_event_types import Activity
 from sloth.operations.micro.deploy_settings import TABLE
-from sloth.operations.micro.deployment.broker_choice import find_missing_storage_class
 from sloth.operations.micro.deployment.broker_objects import CLAIM, NO_PRUNE_ANNOTATIONS
-from sloth.operations.micro.deployment.history import to_restorable_manifest
-from sloth.operations.micro.deployment.readiness import wait_ready
-from sloth.operations.micro.deployment.release import Release
+from sloth.operations.micro.deployment.choose_event_broker import find_missing_storage_class
+from sloth.operations.micro.deployment.common_workload_objects import Home
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
+from sloth.operations.micro.deployment.store_rollback_versions import to_restorable_manifest
 from sloth.operations.micro.deployment.target_cluster import Target
-from sloth.operations.micro.deployment.workload import Home
+from sloth.operations.micro.deployment.wait_for_pods import wait_ready
 
 _AWAIT_PORT = """\
 import socket, sys, time

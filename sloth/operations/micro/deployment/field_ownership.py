@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.errors import UsageError
 from sloth.kube.applying.field_takeover import left, list_manager_entries
-from sloth.kube.losses.custom_workloads import read_autoscaling
+from sloth.kube.losses.normalize_custom_workloads import read_autoscaling
 from sloth.kube.wire import Object
 from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
 

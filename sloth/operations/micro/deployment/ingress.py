@@ -11,18 +11,18 @@ from typing import Any
 from msgspec import structs
 
 from sloth.addon_manager.definition import load_addon
-from sloth.applications import ingress
-from sloth.applications.certificate_issuance import restart_issuance, triggers_issuance
-from sloth.applications.ingress import ACME, ACME_DNS, CERT_MANAGER, PRIVATE, TRAEFIK
+from sloth.applications import render_site_ingress
+from sloth.applications.diagnose_and_retry_certificates import restart_issuance, triggers_issuance
+from sloth.applications.render_site_ingress import ACME, ACME_DNS, CERT_MANAGER, PRIVATE, TRAEFIK
 from sloth.errors import ConfigError, UsageError
 from sloth.kube.wire import Object
-from sloth.model.event import Activity
+from sloth.model.progress_event_types import Activity
 from sloth.operations.micro.deploy_settings import TABLE, DeploySettings
-from sloth.operations.micro.deployment.gateway import InstalledGateway, list_other_projects_services
+from sloth.operations.micro.deployment.build_and_find_gateway import InstalledGateway, list_other_projects_services
+from sloth.operations.micro.deployment.common_workload_objects import GATEWAY, Home
 from sloth.operations.micro.deployment.network_policies import create_gateway_policy
-from sloth.operations.micro.deployment.release import Release
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
 from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
-from sloth.operations.micro.deployment.workload import GATEWAY, Home
 
 _HELM_NAMESPACE = "meta.helm.sh/release-namespace"
 
@@ -36,7 +36,7 @@ def create_ingress(release: Release, home: Home) -> list[Object]:
     if not settings.domains:
         return []
     name = "-".join(dict.fromkeys((GATEWAY, home.project, home.namespace)))
-    objects = ingress.render_ingress_objects(
+    objects = render_site_ingress.render_ingress_objects(
         name,
         home.gateway_namespace,
         home.select(name),
@@ -86,7 +86,7 @@ def resolve_ingress_settings(release: Release, target: Target, installed: Instal
 def refuse_taken_domains(target: Target, objects: Sequence[Object]) -> None:
     """Raise KubernetesError if another Ingress that the user may list already serves the domain."""
     for manifest in (each for each in objects if each["kind"] == "Ingress"):
-        unless_forbidden(partial(ingress.refuse_taken_domains, manifest, target.client))
+        unless_forbidden(partial(render_site_ingress.refuse_taken_domains, manifest, target.client))
 
 
 def await_certificates(release: Release, target: Target, objects: Sequence[Object], changes: Sequence[Object]) -> None:
@@ -95,7 +95,7 @@ def await_certificates(release: Release, target: Target, objects: Sequence[Objec
         release.options.user.notify(Activity("waiting for the certificate"))
         if not triggers_issuance(changes):
             unless_forbidden(partial(restart_issuance, manifest, target.client))
-        if missing := ingress.await_certificate(manifest, target.client):
+        if missing := render_site_ingress.await_certificate(manifest, target.client):
             release.options.user.warn(missing)
 
 
@@ -139,7 +139,7 @@ def _check_first_gateway_domain(release: Release, target: Target, gateway: Insta
 
 
 def _choose_issuer(settings: DeploySettings, cert_manager: Mapping[str, Any]) -> str:
-    issuers = {settings.issuer or ingress.choose_issuer(name, cert_manager) for name in settings.domains}
+    issuers = {settings.issuer or render_site_ingress.choose_issuer(name, cert_manager) for name in settings.domains}
     if len(issuers) > 1:
         raise _no_ingress_error("no certificate can have both private and public names", f"keep one kind in `domain` of {TABLE}")
     return issuers.pop()
@@ -161,8 +161,8 @@ def _suggest_issuer_command(settings: DeploySettings, issuer: str, values: Mappi
     """Return the command that enables `issuer` to sign the project's domains, or "" if the issuer already can."""
     add = f"sloth addons add {CERT_MANAGER} --set"
     if issuer == PRIVATE:
-        parents = values.get("privateDomains") or ingress.PRIVATE_DOMAINS
-        outside = [name for name in settings.domains if not ingress.is_within_domains(name, parents)]
+        parents = values.get("privateDomains") or render_site_ingress.PRIVATE_DOMAINS
+        outside = [name for name in settings.domains if not render_site_ingress.is_within_domains(name, parents)]
         setting = f"privateDomains=[{', '.join([*parents, *outside])}]"
         return f"{add} {shlex.quote(setting)}" if outside or not exists else ""
     if exists:

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from sloth.applications.network_policy import build_allowlist_spec, build_namespace_peer, build_prometheus_peer
+from sloth.applications.build_network_policies import build_allowlist_spec, build_namespace_peer, build_prometheus_peer
 from sloth.errors import ConfigError
 from sloth.kube.wire import Object
-from sloth.micro.gateway import pod
-from sloth.micro.routes import OWNS_VARIABLE, PROJECT_LABEL
-from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.workload import GATEWAY, Home
-from sloth.operations.micro.project import Described
+from sloth.micro.gateway import pod_arguments_and_mounts
+from sloth.micro.route_types_and_checks import OWNS_VARIABLE, PROJECT_LABEL
+from sloth.operations.micro.deployment.common_workload_objects import GATEWAY, Home
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
+from sloth.operations.micro.load_project import Described
 
 TRUST_GATEWAY = "SLOTH_AUTH_TRUST_GATEWAY"
 
@@ -31,7 +31,12 @@ def create_gateway_policy(home: Home, ingress_namespace: str) -> Object:
     Only the ingress controller may connect, because the gateway trusts the caller's X-Forwarded-For header.
     """
     return _create_allow_policy(
-        home, GATEWAY, {pod.PORT: [build_namespace_peer(ingress_namespace)], pod.STATUS_PORT: [build_prometheus_peer()]}
+        home,
+        GATEWAY,
+        {
+            pod_arguments_and_mounts.PORT: [build_namespace_peer(ingress_namespace)],
+            pod_arguments_and_mounts.STATUS_PORT: [build_prometheus_peer()],
+        },
     )
 
 

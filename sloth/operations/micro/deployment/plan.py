@@ -8,15 +8,15 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.inventory import PART_OF, compute_apply_set_id, members
-from sloth.kube.applying.plan import build_inventory_entry
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.apply_set_members import PART_OF, compute_apply_set_id, members
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.plan_types import build_inventory_entry
 from sloth.kube.wire import Object
-from sloth.micro.gateway.versions import has_per_pod_routes, read_declaration
-from sloth.micro.routes import EARLIER_ANNOTATION
+from sloth.micro.gateway.group_pods_by_routes import has_per_pod_routes, read_declaration
+from sloth.micro.route_types_and_checks import EARLIER_ANNOTATION
+from sloth.operations.micro.deployment.common_workload_objects import GATEWAY
 from sloth.operations.micro.deployment.field_ownership import preserve_autoscaled_replicas
 from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
-from sloth.operations.micro.deployment.workload import GATEWAY
 
 _SIGNS = {"create": "+", "change": "~", "recreate": "~", "delete": "-"}
 _MAX_FIELDS_SHOWN = 4  # named for each changed object

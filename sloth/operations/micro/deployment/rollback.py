@@ -8,19 +8,19 @@ from pathlib import Path
 
 from sloth.applications.rollback import read_database_name
 from sloth.errors import UsageError
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.manifests_api_types import Proposal
 from sloth.kube.wire import Object
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.text_formatting import pluralize
-from sloth.operations.micro.deployment import gateway, plan, route_checks, subscriptions
+from sloth.operations.micro.deployment import build_and_find_gateway, check_removed_event_handlers, plan, route_checks
 from sloth.operations.micro.deployment.actions import require_secrets, show_and_confirm_plan
 from sloth.operations.micro.deployment.field_ownership import strip_controller_fields
-from sloth.operations.micro.deployment.history import read_history, select_versioned_objects
-from sloth.operations.micro.deployment.release import choose_namespace
+from sloth.operations.micro.deployment.read_project_for_deploy import choose_namespace
 from sloth.operations.micro.deployment.rollout import Rollout
+from sloth.operations.micro.deployment.store_rollback_versions import read_history, select_versioned_objects
 from sloth.operations.micro.deployment.target_cluster import Target, TargetOptions, open_target
-from sloth.operations.micro.project import load_project
-from sloth.operations.micro.route_list import format_refusal
+from sloth.operations.micro.format_gateway_routes import format_refusal
+from sloth.operations.micro.load_project import load_project
 
 _EXPLAIN = "sloth explain micro/no-rollback"
 _LASTING = {"SLOTH_BROKER": "broker", "SLOTH_AUTH_ISSUER": "issuer of tokens", "SLOTH_AUTH_JWKS": "key for tokens"}
@@ -43,7 +43,9 @@ def roll_back(options: Options, where: TargetOptions, *, dry_run: bool, yes: boo
             summary = f"the earlier version of {name} no longer fits the cluster: nothing was changed"
             raise UsageError("micro/no-rollback", summary, detail="\n".join(obstacles), hint=_EXPLAIN)
         require_secrets(target, namespace, objects)
-        subscriptions.check_rollback_subscriptions(options, target, name, namespace, objects, is_allowed=lose_events or dry_run)
+        check_removed_event_handlers.check_rollback_subscriptions(
+            options, target, name, namespace, objects, is_allowed=lose_events or dry_run
+        )
         changes = plan.list_changes(proposal)
         data = {"cluster": target.name, "project": name, "namespace": namespace, "changes": changes}
         shown = f"{name} on {target.name}, namespace {namespace}:\n{plan.format_changes(changes) or 'nothing to change'}"
@@ -70,7 +72,7 @@ def _plan_rollback(target: Target, project: str, namespace: str, objects: Sequen
 
 
 def _list_refused_routes(target: Target, project: str, namespace: str, objects: Sequence[Object]) -> list[str]:
-    installed = gateway.find_gateway(target)
+    installed = build_and_find_gateway.find_gateway(target)
     if not (installed and installed.settings):
         return []
     table = route_checks.review_planned_routes(target, project, namespace, installed, objects)

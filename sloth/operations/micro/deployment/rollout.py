@@ -7,24 +7,24 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from sloth.errors import KubernetesError, SlothError
-from sloth.kube.applying.plan import Change, build_inventory_entry
-from sloth.kube.applying.proposal import Proposal
+from sloth.kube.applying.manifests_api_types import Proposal
+from sloth.kube.applying.plan_types import Change, build_inventory_entry
 from sloth.kube.wire import Object
 from sloth.model.timeout_factor import stretched
 from sloth.operations.micro.deployment import plan
 from sloth.operations.micro.deployment.broker_objects import event_mover_name, jetstream_name
+from sloth.operations.micro.deployment.common_workload_objects import GATEWAY
 from sloth.operations.micro.deployment.field_ownership import preserve_autoscaled_replicas, strip_controller_fields
-from sloth.operations.micro.deployment.history import (
+from sloth.operations.micro.deployment.order_changes_into_stages import split_into_stages
+from sloth.operations.micro.deployment.store_rollback_versions import (
     History,
     read_history,
     select_versioned_objects,
     to_restorable_manifest,
     write_history,
 )
-from sloth.operations.micro.deployment.readiness import wait_ready
-from sloth.operations.micro.deployment.stages import split_into_stages
 from sloth.operations.micro.deployment.target_cluster import Target
-from sloth.operations.micro.deployment.workload import GATEWAY
+from sloth.operations.micro.deployment.wait_for_pods import wait_ready
 
 _GATEWAY_KINDS = ("ConfigMap", "Deployment", "Service", "NetworkPolicy")  # which follow its settings
 

@@ -8,16 +8,16 @@ from typing import Any
 
 from sloth.errors import ConfigError
 from sloth.kube.wire import Object
-from sloth.micro.gateway.route_claims import BLOCKED, Table
+from sloth.micro.gateway.resolve_route_conflicts import BLOCKED, Table
 from sloth.micro.gateway.service_discovery import build_route_table
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.routes import PROJECT_LABEL, Refusal
+from sloth.micro.route_types_and_checks import PROJECT_LABEL, Refusal
 from sloth.model.text_formatting import make_printable, pluralize
-from sloth.operations.micro.deployment.gateway import InstalledGateway
-from sloth.operations.micro.deployment.release import Release
-from sloth.operations.micro.deployment.routes import review_cluster_routes
+from sloth.operations.micro.deployment.build_and_find_gateway import InstalledGateway
+from sloth.operations.micro.deployment.list_accepted_gateway_routes import review_cluster_routes
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
 from sloth.operations.micro.deployment.target_cluster import Target, unless_forbidden
-from sloth.operations.micro.route_list import format_refusal
+from sloth.operations.micro.format_gateway_routes import format_refusal
 
 _NEWEST = "9999"  # sorts after every time of creation
 _REPORT_SECONDS = 3  # for the gateway to see a change and write its Events

@@ -7,14 +7,15 @@ from collections.abc import Mapping
 import msgspec
 
 from sloth.kube.wire import Object
-from sloth.micro import routes
-from sloth.micro.brokers.base import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, format_handlers
-from sloth.micro.gateway.annotations import build_route_annotations
+from sloth.micro import route_types_and_checks
+from sloth.micro.brokers.broker_protocol import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, format_handlers
+from sloth.micro.gateway.group_pods_by_routes import Declaration, build_pod_annotations, build_service_annotations
+from sloth.micro.gateway.routes_as_service_annotations import build_route_annotations
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.gateway.versions import Declaration, build_pod_annotations, build_service_annotations
-from sloth.micro.registries.permissions import ROLE_RULES
+from sloth.micro.registries.kubernetes_rbac_rules import ROLE_RULES
 from sloth.operations.micro.deploy_settings import Workload
 from sloth.operations.micro.deployment.broker_objects import create_broker, create_mover_init_container, format_broker_url
+from sloth.operations.micro.deployment.common_workload_objects import SERVICE_PORT, Home, create_probes
 from sloth.operations.micro.deployment.cron_jobs import create_cron_jobs
 from sloth.operations.micro.deployment.network_policies import (
     TRUST_GATEWAY,
@@ -24,10 +25,9 @@ from sloth.operations.micro.deployment.network_policies import (
     refuse_unprotected_trust,
     trusts_only_gateway_certs,
 )
-from sloth.operations.micro.deployment.release import Release
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
 from sloth.operations.micro.deployment.signing_keys import KEY_FIELD, login_key_secret_name
-from sloth.operations.micro.deployment.workload import SERVICE_PORT, Home, create_probes
-from sloth.operations.micro.project import Described
+from sloth.operations.micro.load_project import Described
 
 _LEAVE_SECONDS = 5  # in which gateways and clients learn that a pod leaves, before it gets SIGTERM
 _GRACE_SECONDS = 35  # those, and 25 for requests to finish
@@ -71,9 +71,9 @@ def create_services(release: Release, home: Home, environment: Mapping[str, str]
         if "SLOTH_BROKER" in own.env:  # others may use that server too
             mark = {**mark, OWNER_VARIABLE: home.project}
         if service.is_guest or trusts_only_gateway_certs(release, service):
-            mark[routes.GATEWAY_NAMESPACE_VARIABLE] = home.gateway_namespace
+            mark[route_types_and_checks.GATEWAY_NAMESPACE_VARIABLE] = home.gateway_namespace
         if service.is_guest and home.prefix:
-            mark[routes.PREFIX_VARIABLE] = home.prefix
+            mark[route_types_and_checks.PREFIX_VARIABLE] = home.prefix
         found += _create_service(service, own, home, {**environment, **mark}, account)
     found += create_cron_jobs(release, home, environment, account)
     return found + (create_broker(release, home, home.broker) if home.broker else [])
@@ -89,7 +89,7 @@ def _create_service(service: Described, own: Workload, home: Home, environment: 
         ports=[{"name": "http", "containerPort": SERVICE_PORT}],
         env=home.build_project_env({**environment, **own.env}),
         lifecycle={"preStop": {"sleep": {"seconds": _LEAVE_SECONDS}}},
-        **create_probes("http", routes.LIVE_PATH, routes.READY_PATH),
+        **create_probes("http", route_types_and_checks.LIVE_PATH, route_types_and_checks.READY_PATH),
     )
     if service.issues_tokens:
         source = {"secretKeyRef": {"name": login_key_secret_name(home.project), "key": KEY_FIELD}}
@@ -102,7 +102,7 @@ def _create_service(service: Described, own: Workload, home: Home, environment: 
     workload = home.create_workload(
         service.name,
         own.replicas or 1,
-        home.metrics_annotations(SERVICE_PORT, routes.METRICS_PATH) | build_pod_annotations(declaration),
+        home.metrics_annotations(SERVICE_PORT, route_types_and_checks.METRICS_PATH) | build_pod_annotations(declaration),
         serviceAccountName=account,
         terminationGracePeriodSeconds=_GRACE_SECONDS,
         containers=[container],
@@ -110,7 +110,7 @@ def _create_service(service: Described, own: Workload, home: Home, environment: 
     if home.is_moving:
         workload[0]["spec"]["template"]["spec"]["initContainers"] = [create_mover_init_container(home)]
     item = home.create_service(service.name, {"http": 80})
-    item["metadata"]["labels"][routes.SERVICE_LABEL] = service.name
+    item["metadata"]["labels"][route_types_and_checks.SERVICE_LABEL] = service.name
     item["metadata"]["annotations"] = build_service_annotations(declaration)
     return [*workload, item]
 
@@ -118,7 +118,7 @@ def _create_service(service: Described, own: Workload, home: Home, environment: 
 def _declare_routes(service: Described, home: Home) -> Declaration:
     found = build_route_annotations(service.routes)
     if home.prefix:
-        found[routes.PREFIX_ANNOTATION] = home.prefix
+        found[route_types_and_checks.PREFIX_ANNOTATION] = home.prefix
     if home.issuer:
-        found[routes.JWT_ANNOTATION] = msgspec.json.encode(home.issuer).decode()
+        found[route_types_and_checks.JWT_ANNOTATION] = msgspec.json.encode(home.issuer).decode()
     return found

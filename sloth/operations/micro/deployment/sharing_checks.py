@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth.errors import ConfigError
-from sloth.micro.routes import GATEWAY_PODS, PEERS_VARIABLE, PROJECT_LABEL
+from sloth.micro.route_types_and_checks import GATEWAY_PODS, PEERS_VARIABLE, PROJECT_LABEL
 from sloth.model.redaction import find_secrets
-from sloth.operations.micro.deployment.gateway import InstalledGateway
+from sloth.operations.micro.deployment.build_and_find_gateway import InstalledGateway
+from sloth.operations.micro.deployment.common_workload_objects import build_container_env
 from sloth.operations.micro.deployment.network_policies import trusts_only_gateway_certs
-from sloth.operations.micro.deployment.release import Release
+from sloth.operations.micro.deployment.read_project_for_deploy import Release
 from sloth.operations.micro.deployment.target_cluster import Target
-from sloth.operations.micro.deployment.workload import build_container_env
-from sloth.operations.micro.env_variables import is_database_address
-from sloth.operations.micro.route_list import explain_omissions
+from sloth.operations.micro.format_gateway_routes import explain_omissions
+from sloth.operations.micro.read_local_env_variables import is_database_address
 
 
 def select_shared_gateway(release: Release, installed: InstalledGateway | None) -> InstalledGateway | None:

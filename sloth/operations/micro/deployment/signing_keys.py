@@ -16,15 +16,15 @@ from msgspec.structs import replace
 from sloth.errors import UsageError
 from sloth.files.atomic_write import create_file, explain_write_errors
 from sloth.kube.wire import Object
+from sloth.micro.gateway.jwt_keys_and_signing import create_key, project_issuer, public_jwks, sign_token
 from sloth.micro.gateway.settings import GatewaySettings, Jwt
-from sloth.micro.gateway.tokens import create_key, project_issuer, public_jwks, sign_token
-from sloth.model.options import Options, Outcome
+from sloth.model.common_command_options import Options, Outcome
 from sloth.model.secret import Secret
-from sloth.operations.micro.deployment.gateway import NAME, find_gateway
-from sloth.operations.micro.deployment.release import choose_namespace
+from sloth.operations.micro.deployment.build_and_find_gateway import NAME, find_gateway
+from sloth.operations.micro.deployment.common_workload_objects import Home
+from sloth.operations.micro.deployment.read_project_for_deploy import choose_namespace
 from sloth.operations.micro.deployment.target_cluster import Target, TargetOptions, open_target, unless_forbidden
-from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.project import load_project
+from sloth.operations.micro.load_project import load_project
 
 ISSUER = NAME  # also the audience
 _SECRET, KEY_FIELD = f"{NAME}-key", "key.json"

@@ -12,19 +12,19 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TypeVar
 
+from sloth.add_options_to_hints import add_selection_options, suggest_init_command
 from sloth.contracts.provider import OpensPort
 from sloth.errors import SlothError
-from sloth.hints import add_selection_options, suggest_init_command
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import Object
 from sloth.model.architecture import AMD64, ARCHITECTURES
-from sloth.model.options import Options
-from sloth.operations.micro.images.delivery import MICRO_DEPLOY, find_image_load_tool
+from sloth.model.common_command_options import Options
+from sloth.operations.micro.images.deliver_to_nodes import MICRO_DEPLOY, find_image_load_tool
 from sloth.phases.discovery import connect_phases
-from sloth.runtime.clusters import Fleet, Selection
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
-from sloth.runtime.spec_search import is_cluster_selected
+from sloth.runtime.find_spec_files import is_cluster_selected
+from sloth.runtime.list_and_connect_clusters import Fleet, Selection
+from sloth.runtime.load_spec_and_state import cluster_name, load_selected_spec, state_of
+from sloth.runtime.run_context import RunContext, run_context
 
 T = TypeVar("T")
 _CLUSTER_COMMANDS = ("sloth kube ", "sloth micro deploy", "sloth micro secret ", "sloth micro events ")

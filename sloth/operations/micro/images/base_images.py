@@ -11,12 +11,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Literal
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
+from sloth.artifacts.artifact_list_json_format import to_index_entry
 from sloth.artifacts.blob_store import Store, Stored
-from sloth.artifacts.build_from_source import debian_layer
-from sloth.artifacts.http_download import Http, Refused
-from sloth.artifacts.index_format import to_index_entry
-from sloth.artifacts.layered_image import (
+from sloth.artifacts.build_container_image import (
     OWN_PYTHON,
     Image,
     cache_key,
@@ -26,20 +24,22 @@ from sloth.artifacts.layered_image import (
     map_files_to_image_paths,
     write_layer,
 )
+from sloth.artifacts.build_from_source import debian_layer
+from sloth.artifacts.detect_release_server_outage import can_connect
+from sloth.artifacts.http_download import Http, Refused
 from sloth.artifacts.lock_file import read_lock
 from sloth.artifacts.mirror_layout import Variant
-from sloth.artifacts.registry_access import Registries, build_origin_endpoint
+from sloth.artifacts.registry_mirrors_and_auth import Registries, build_origin_endpoint
 from sloth.artifacts.registry_pull import parse_image_reference, pull_image_archive
 from sloth.artifacts.registry_push import choose_http_settings
-from sloth.artifacts.server_reachability import can_connect
 from sloth.errors import MachinesError
-from sloth.files.tar import extract
+from sloth.files.extract_tar_safely import extract
 from sloth.micro.gateway import envoy_installer
-from sloth.model.artifact import Need
-from sloth.model.event import Activity
-from sloth.operations.micro.dependencies.pins import install_pins
+from sloth.model.node_binary_and_image_types import Need
+from sloth.model.progress_event_types import Activity
+from sloth.operations.micro.dependencies.pinned_framework_libraries import install_pins
 from sloth.operations.micro.images.library_layers import Platform
-from sloth.runtime.images.archive import full_name
+from sloth.runtime.images.read_archive import full_name
 
 LOCK = "sloth-micro.lock"
 Origin = Literal["auto", "official", "debian"]
@@ -120,7 +120,7 @@ class BaseImages:
         if archive is None:
             archive = self._download(ref, pin.digest if pin else "")
             artifact = variant.artifact(sha256=archive.sha256, size=archive.size)
-            lock.add(to_index_entry(replace(artifact, digest=oci_archive.read_archive_digest(archive.path))))
+            lock.add(to_index_entry(replace(artifact, digest=write_oci_archive.read_archive_digest(archive.path))))
         return self._read_archive(name, archive.path)
 
     def _download(self, ref: str, digest: str) -> Stored:
@@ -143,12 +143,12 @@ class BaseImages:
                 stream = tar.extractfile(f"blobs/{descriptor['digest'].replace(':', '/')}")
                 return stream.read() if stream else b""
 
-            manifest = json.loads(read({"digest": oci_archive.read_archive_digest(path)}))
+            manifest = json.loads(read({"digest": write_oci_archive.read_archive_digest(path)}))
             config = json.loads(read(manifest["config"]))
             layers = [
                 make_layer_blob(
                     self.store.get(each["digest"].removeprefix("sha256:")) or self.store.put([read(each)]),
-                    f"{oci_archive.LAYER}+gzip" if each["mediaType"] == _DOCKER_LAYER else each["mediaType"],
+                    f"{write_oci_archive.LAYER}+gzip" if each["mediaType"] == _DOCKER_LAYER else each["mediaType"],
                 )
                 for each in manifest["layers"]
             ]
@@ -182,7 +182,7 @@ class BaseImages:
 
     def _start(self, name: str, *layers: Stored, variables: Sequence[str] = ()) -> Image:
         empty = Image(name=name, architecture=self.architecture, settings={}, layers=(), diff_ids=())
-        return replace(empty.extend(name, *layers, Env=[oci_archive.PATH, *variables]), parent=None)
+        return replace(empty.extend(name, *layers, Env=[write_oci_archive.PATH, *variables]), parent=None)
 
 
 def _write_post_install_layer(target: Path, packages: Path, version: str) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sloth.artifacts.layered_image import Image, write_layer
+from sloth.artifacts.build_container_image import Image, write_layer
 from sloth.errors import MachinesError
-from sloth.model.event import Activity
-from sloth.operations.micro.dependencies.interpreter import (
+from sloth.model.progress_event_types import Activity
+from sloth.operations.micro.dependencies.choose_python_version import (
     ProjectPython,
     find_project_python,
     is_python_allowed,
@@ -25,7 +25,7 @@ from sloth.operations.micro.images.library_layers import (
     build_pinned_layer,
 )
 from sloth.operations.micro.images.project_files import select_project_files
-from sloth.operations.micro.project import Project
+from sloth.operations.micro.load_project import Project
 
 USER = 65532
 _APP = "app"

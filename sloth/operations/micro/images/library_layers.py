@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.artifacts.blob_store import Store, Stored
-from sloth.artifacts.layered_image import (
+from sloth.artifacts.build_container_image import (
     OWN_PYTHON,
     cache_key,
     compile_python_bytecode,
@@ -20,16 +20,16 @@ from sloth.artifacts.layered_image import (
 )
 from sloth.model.redaction.secret_patterns import list_url_credentials
 from sloth.operations.micro.dependencies import resolve
-from sloth.operations.micro.dependencies.declarations import (
+from sloth.operations.micro.dependencies.keep_indexes_on_relock import require_indexes
+from sloth.operations.micro.dependencies.pinned_framework_libraries import install_pins, read_pins
+from sloth.operations.micro.dependencies.read_and_check_declarations import (
     check_declarations,
     locate_requirement,
     parse_requirement_name,
     raise_source_problems,
 )
-from sloth.operations.micro.dependencies.pins import install_pins, read_pins
-from sloth.operations.micro.dependencies.relock import require_indexes
 from sloth.operations.micro.dependencies.uv import Uv, configure_uv, find_lock
-from sloth.operations.micro.project import PACKAGE, Project
+from sloth.operations.micro.load_project import PACKAGE, Project
 
 SLOTH_SITE, PROJECT_SITE = "opt/sloth", "opt/dependencies"
 _LIBRARY = ("__init__.py", "errors.py", "hints.py", "install_hints.py", "files", "kube", "micro", "model", "net")

@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 
 from sloth.errors import UsageError
 from sloth.model.redaction import is_credential_file
-from sloth.operations.micro.project import FILE
+from sloth.operations.micro.load_project import FILE
 
 LIMIT = 200 << 20  # bytes
 EXPORT_HEADER = "# Written by `sloth micro deploy`.\n"

@@ -11,9 +11,9 @@ from importlib.resources.abc import Traversable
 from pathlib import Path
 from string import Template
 
-from sloth.model.options import Outcome
-from sloth.operations.micro.project import FILE
-from sloth.operations.micro.scaffold.files import TEMPLATES, create_files, normalize_name
+from sloth.model.common_command_options import Outcome
+from sloth.operations.micro.load_project import FILE
+from sloth.operations.micro.scaffold.check_names_and_write_files import TEMPLATES, create_files, normalize_name
 
 # Of each template: its services, and its dependencies.
 _CONTENTS = {

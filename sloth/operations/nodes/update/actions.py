@@ -9,29 +9,29 @@ from typing import Any
 from sloth import registry
 from sloth.errors import KubernetesError, UsageError
 from sloth.managed.unsupported_commands import NO_ABORT, NO_UPDATE, refuse_managed
-from sloth.model.cluster import Cluster
-from sloth.model.command_needs import INDEPENDENT, Command, Gate, UnfinishedWork
-from sloth.model.options import Options, Outcome
-from sloth.model.outage import list_rolling_steps
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.command_preconditions import INDEPENDENT, Command, Gate, UnfinishedWork
+from sloth.model.common_command_options import Options, Outcome
+from sloth.model.predicted_outage_types import list_rolling_steps
 from sloth.model.text_formatting import pluralize
-from sloth.operations.nodes.update.kured import UNLOCK_COMMAND, has_kured
-from sloth.operations.nodes.update.managed_pools import update_pools
+from sloth.operations.nodes.update.format_update_plan import describe_plan, plan_as_data
+from sloth.operations.nodes.update.hold_kured_reboot_lock import UNLOCK_COMMAND, has_kured
+from sloth.operations.nodes.update.options_and_node_selection import Request
+from sloth.operations.nodes.update.phase_drain_update_reboot import DownloadUpdates, ForgetUpdate, UpdateNodes
 from sloth.operations.nodes.update.phase_inspect import AwaitInterrupted, FindUpdates
-from sloth.operations.nodes.update.phase_nodes import DownloadUpdates, ForgetUpdate, UpdateNodes
 from sloth.operations.nodes.update.plan import UpdatePlan, plan_update, refuse_unsafe_update
-from sloth.operations.nodes.update.report import describe_plan, plan_as_data
-from sloth.operations.nodes.update.request import Request
-from sloth.phases.connect import Connect
+from sloth.operations.nodes.update.update_managed_pool_images import update_pools
 from sloth.phases.discovery import connect_phases
-from sloth.phases.find_server import get_kubectl_command
-from sloth.phases.inspect import Inspect
-from sloth.phases.nodes.rolling.batches import RolloutSettings, resolve_rollout_settings
+from sloth.phases.find_control_plane_node import get_kubectl_command
+from sloth.phases.gather_node_facts import Inspect
+from sloth.phases.log_in_and_rotate_host_keys import Connect
+from sloth.phases.nodes.rolling.split_into_batches import RolloutSettings, resolve_rollout_settings
 from sloth.phases.unreachable import mark_stopped_unreachable
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.outages import announce_outages, predict_outages
+from sloth.runtime.load_spec_and_state import load_selected_spec
+from sloth.runtime.predict_workload_outages import announce_outages, predict_outages
+from sloth.runtime.run_context import RunContext, run_context
 from sloth.runtime.skipped_nodes import with_unreachable_nodes
-from sloth.runtime.spec import load_selected_spec
 
 UPDATE_NODES = Command(
     "nodes-update",

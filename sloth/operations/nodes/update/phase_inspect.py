@@ -6,16 +6,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from sloth.contracts.distribution import Distribution
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_step_types import Script, Wait, run_step
 from sloth.model.os_updates import Updates
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Script, Wait, run_step
+from sloth.model.phase_and_request_types import Each, PhaseRun
 from sloth.node_setup.os_updates import list_updates, refresh_package_lists
-from sloth.phases.find_server import get_kubectl_command, require_working_server
+from sloth.phases.find_control_plane_node import get_kubectl_command, require_working_server
 from sloth.phases.nodes.reboot import LoginFor, log_in_again, start_if_off
-from sloth.phases.nodes.rolling.checks import list_unavailable_nodes
-from sloth.phases.nodes.rolling.overview import Overview, query_overview
+from sloth.phases.nodes.rolling.preflight_checks import list_unavailable_nodes
+from sloth.phases.nodes.rolling.read_cluster_status import Overview, query_overview
 from sloth.phases.nodes.temporary_drain import find_idle_budgets, find_missing_replicas
 
 MAX_PARALLEL_DOWNLOADS = 16  # nodes that use the package mirror at once

@@ -6,15 +6,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from sloth.errors import KubernetesError
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.finding import Finding
 from sloth.model.os_updates import UpdateProgress, Updates
+from sloth.model.overridable_refusal import Waiver
 from sloth.model.severity import Severity
-from sloth.model.waiver import Waiver
 from sloth.operations.nodes.update.phase_inspect import FindUpdates
-from sloth.phases.kubernetes.quorum import MIN_REDUNDANT_MEMBERS
-from sloth.phases.nodes.rolling.batches import RolloutSettings, compute_batch_size, split_into_batches
-from sloth.phases.nodes.rolling.checks import (
+from sloth.phases.kubernetes.etcd_quorum_guard import MIN_REDUNDANT_MEMBERS
+from sloth.phases.nodes.rolling.build_preflight_findings import build_blocker, build_warning
+from sloth.phases.nodes.rolling.preflight_checks import (
     check_budgets,
     check_nodes,
     check_pool_limits,
@@ -23,7 +23,7 @@ from sloth.phases.nodes.rolling.checks import (
     map_pool_limits,
     map_server_addresses,
 )
-from sloth.phases.nodes.rolling.finding import build_blocker, build_warning
+from sloth.phases.nodes.rolling.split_into_batches import RolloutSettings, compute_batch_size, split_into_batches
 
 
 @dataclass(frozen=True, kw_only=True)

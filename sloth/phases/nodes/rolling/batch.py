@@ -9,18 +9,18 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import raise_all
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun
-from sloth.model.step import Script, Wait
+from sloth.model.node_step_types import Script, Wait
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun
 from sloth.model.text_formatting import format_short_list
 from sloth.node_setup.kubectl.uncordon import uncordon_nodes
 from sloth.phases.drain import build_drain_request, build_drain_rules, get_drain_timeout
-from sloth.phases.find_server import get_kubectl_command
+from sloth.phases.find_control_plane_node import get_kubectl_command
 from sloth.phases.nodes.rolling.health_gate import build_pause_steps, wait_for_healthy_nodes, with_timeout
 from sloth.phases.nodes.temporary_drain import TemporaryDrain
 from sloth.phases.nodes.uncordon import uncordon_on_failure
-from sloth.phases.pod_security import warn_refused_workloads
+from sloth.phases.pod_security_warnings import warn_refused_workloads
 
 
 @dataclass(frozen=True)

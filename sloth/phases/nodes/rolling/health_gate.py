@@ -11,10 +11,10 @@ from dataclasses import replace
 
 from sloth.kube.workloads.object_health import REPLACE_IN_PLACE
 from sloth.model.durations import parse_duration
+from sloth.model.node_step_types import Wait
 from sloth.model.spec import ClusterSpec
-from sloth.model.step import Wait
 from sloth.node_setup.kubectl.uncordon import build_get_nodes_arguments
-from sloth.phases.nodes.rolling.overview import SYSTEM, WORKLOADS
+from sloth.phases.nodes.rolling.read_cluster_status import SYSTEM, WORKLOADS
 
 _NODE = 'NAME:.metadata.name,VERSION:.status.nodeInfo.kubeletVersion,READY:.status.conditions[?(@.type=="Ready")].status'
 _POD = (

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.contracts.distribution import Distribution
-from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, script_from_steps
-from sloth.phases.find_server import find_working_server, get_kubectl_command
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.node_step_types import Do, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRun
+from sloth.phases.find_control_plane_node import find_working_server, get_kubectl_command
 
 _COLUMNS = '{.metadata.name} {.spec.nodeName} {.status.conditions[?(@.type=="Ready")].status} {.metadata.deletionTimestamp}'
 # Prints a pod only if another ready pod would remain.

@@ -12,28 +12,34 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, TypeVar
 
-from sloth.backup.lost_volumes import list_lost_volumes, without_lost_volumes
-from sloth.backup.moved_volumes import MovedVolume, list_moved_volumes, with_moved_volumes
-from sloth.backup.node_disk_state import with_stray_directories
-from sloth.backup.node_transfer import Transfer, TransferView, build_move_error, discard_copy_step, install_steps
+from sloth.backup.copy_volume_between_nodes import Transfer, TransferView, build_move_error, discard_copy_step, install_steps
+from sloth.backup.remember_node_disk_facts import with_stray_directories
+from sloth.backup.track_pending_volume_restores import list_lost_volumes, without_lost_volumes
+from sloth.backup.track_volume_moves import MovedVolume, list_moved_volumes, with_moved_volumes
 from sloth.errors import ManyErrors, SlothError, StepError, flat
 from sloth.kube import Client
 from sloth.kube.resource import format_object_key
 from sloth.kube.workloads.drain_rules import Rules
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import (
+    Volume,
+    VolumeMove,
+    build_relocated_volume,
+    create_stray_volume,
+    parse_persistent_volume,
+)
 from sloth.model.node import Node
-from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
-from sloth.model.step import Script, script_from_steps
-from sloth.model.volume import Volume, VolumeMove, build_relocated_volume, create_stray_volume, parse_persistent_volume
-from sloth.phases.claim_pods import has_ended, list_pods
+from sloth.model.node_step_types import Script, script_from_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.phases.build_ssh_logins import LoginFor
 from sloth.phases.drain import drain_nodes
-from sloth.phases.find_server import build_api_request, find_working_server
-from sloth.phases.logins import LoginFor
+from sloth.phases.find_control_plane_node import build_api_request, find_working_server
+from sloth.phases.restart_pods_using_pvc import has_ended, list_pods
 from sloth.phases.volumes.exchange import carry_out_exchange, exchange_volume, list_volume_objects, undo_exchange
-from sloth.phases.volumes.migration.claim_consumers import list_claim_consumers
-from sloth.phases.volumes.migration.directory_marks import mark_folder
+from sloth.phases.volumes.migration.find_pods_using_pvcs import list_claim_consumers
 from sloth.phases.volumes.migration.move_plan import describe_departure, merge_shared_claims, plan_moves
-from sloth.phases.volumes.migration.objects import Object, read_objects
+from sloth.phases.volumes.migration.read_objects_for_pvc_restore import Object, read_objects
+from sloth.phases.volumes.migration.record_pvc_directories import mark_folder
 
 T = TypeVar("T")
 Work = Generator[PhaseRequest, Any, T]

@@ -9,9 +9,8 @@ from functools import partial
 from typing import Any
 
 from sloth.analytics.drain_outages import is_machine_label
-from sloth.backup.node_transfer import check_disk_full_step
-from sloth.backup.state_entries import get_unfinished_restore
-from sloth.backup.volumes import (
+from sloth.backup.copy_volume_between_nodes import check_disk_full_step
+from sloth.backup.query_node_volumes import (
     list_kept_volumes,
     list_volume_users_step,
     measure_free_space_step,
@@ -19,17 +18,10 @@ from sloth.backup.volumes import (
     measure_size_step,
     parse_set_aside_sizes,
 )
+from sloth.backup.state_entries import get_unfinished_restore
 from sloth.errors import Interrupted, KubernetesError, SlothError
-from sloth.model.cluster import Cluster
-from sloth.model.managed import POOL_LABEL
-from sloth.model.node import Lease, Node
-from sloth.model.node_selection import is_node_ready, list_untolerated_taints
-from sloth.model.phase import Each, PhaseRequest, PhaseRun
-from sloth.model.plan import Plan
-from sloth.model.record import Record
-from sloth.model.spec import ClusterSpec
-from sloth.model.step import Ask, Result, Step, run_steps
-from sloth.model.volume import (
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.model.local_volume_types import (
     HOSTNAME,
     Volume,
     VolumeMove,
@@ -38,14 +30,22 @@ from sloth.model.volume import (
     list_pod_claims,
     parse_persistent_volume,
 )
-from sloth.node_setup.node_settings import CONTROL_PLANE_TAINT, parse_taint
-from sloth.phases.claim_pods import has_ended
-from sloth.phases.find_server import build_api_request, find_working_server
-from sloth.phases.leaving_nodes import connect_to_leaving_nodes
-from sloth.phases.logins import LoginFor
-from sloth.phases.volumes.migration.claim_consumers import User, list_claim_consumers
-from sloth.phases.volumes.migration.objects import Object, Objects, read_objects
-from sloth.phases.volumes.migration.placement import DiskSpace, Placement, parse_disk_space
+from sloth.model.managed_cluster_types import POOL_LABEL
+from sloth.model.match_affinity_and_taints import is_node_ready, list_untolerated_taints
+from sloth.model.node import Lease, Node
+from sloth.model.node_step_types import Ask, Result, Step, run_steps
+from sloth.model.phase_and_request_types import Each, PhaseRequest, PhaseRun
+from sloth.model.plan import Plan
+from sloth.model.saved_cluster_state import Record
+from sloth.model.spec import ClusterSpec
+from sloth.node_setup.labels_taints_kubelet_config import CONTROL_PLANE_TAINT, parse_taint
+from sloth.phases.build_ssh_logins import LoginFor
+from sloth.phases.connect_to_leaving_nodes import connect_to_leaving_nodes
+from sloth.phases.find_control_plane_node import build_api_request, find_working_server
+from sloth.phases.restart_pods_using_pvc import has_ended
+from sloth.phases.volumes.migration.choose_node_for_pvc import DiskSpace, Placement, parse_disk_space
+from sloth.phases.volumes.migration.find_pods_using_pvcs import User, list_claim_consumers
+from sloth.phases.volumes.migration.read_objects_for_pvc_restore import Object, Objects, read_objects
 
 _CORDON = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
 _ZONE = "topology.kubernetes.io/zone"

@@ -1,4 +1,4 @@
-// Connects a terminal to a process in a pod. The protocol is described in sloth/web/streams/terminal.py.
+// Connects a terminal to a process in a pod. The protocol is described in sloth/web/streams/container_terminal_websocket.py.
 import { Failure, request, withQuery } from "../lib/api.js"
 import { socketAddress } from "../lib/live.js"
 

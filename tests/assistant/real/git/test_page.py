@@ -6,7 +6,7 @@ from playwright.sync_api import expect
 
 from sloth.fleet import ClusterManager
 from sloth.model.change import PatchObject
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
 from tests.assistant.real.git.test_propose import WEB, make_plan
 from tests.assistant.repository import run_commands_on_toys, write_spec
 from tests.web.chromium import check_screen, launch, open_page

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sloth.fleet.plans.propose import propose
-from sloth.fleet.scope import open_owner_scope
+from sloth.fleet.request_scope import open_owner_scope
 from sloth.model.change import ApplyManifests, DeleteObject, Mend, PatchObject
 from sloth.model.cost_estimate import Bill, BillItem
 from tests.assistant.forges import TOKEN, serve_gitea

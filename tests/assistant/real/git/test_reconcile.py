@@ -7,12 +7,12 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.backup.state_entries import with_backup_location, with_keys
-from sloth.cli import gitops as git_command
+from sloth.cli import propose_and_reconcile_commands as git_command
 from sloth.fleet.plans.store import PlanStore
-from sloth.gitops import timer
-from sloth.model.options import Options
+from sloth.gitops import reconcile_systemd_timer
+from sloth.model.common_command_options import Options
 from sloth.operations.backup import action_prune
-from sloth.runtime.spec import data_root
+from sloth.runtime.load_spec_and_state import data_root
 from sloth.testing import FakeMachines
 from tests.assistant.repository import git, read_all, run_commands_on_toys, write_files, write_spec
 from tests.tools import require
@@ -404,8 +404,10 @@ def test_watching_backs_off_and_goes_on(running, sloth, monkeypatch):
 
 @pytest.mark.parametrize("user", [0, 1000])
 def test_systemd_accepts_the_units(repo, envelope, monkeypatch, tmp_path, user):
-    monkeypatch.setattr(timer, "find_unit_folder", lambda system: tmp_path / "units")
-    monkeypatch.setattr(timer, "os", SimpleNamespace(**{**vars(timer.os), "geteuid": lambda: user}))
+    monkeypatch.setattr(reconcile_systemd_timer, "find_unit_folder", lambda system: tmp_path / "units")
+    monkeypatch.setattr(
+        reconcile_systemd_timer, "os", SimpleNamespace(**{**vars(reconcile_systemd_timer.os), "geteuid": lambda: user})
+    )
     words = ("reconcile", "--every", "300", "--state-dir", str(tmp_path / 'a "b" 100% $c'), "--timer")
 
     printed = envelope(*words, "print")[1]["data"]["units"]

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from sloth.artifacts import oci_archive
+from sloth.artifacts import write_oci_archive
 from tests.e2e import traefik
 from tests.e2e.long.addons import programs
 from tests.tools import cache, debian_layer
@@ -27,14 +27,14 @@ class Image:
 
     def write(self, ref, folder):
         own, archive = folder / "layer.tar", folder / "image.tar"
-        oci_archive.write_layer(own, self.files)
+        write_oci_archive.write_layer(own, self.files)
         with tarfile.open(own, "a") as tar:
             for name, target in self.links.items():
                 entry = tarfile.TarInfo(name.lstrip("/"))
                 entry.type, entry.linkname = tarfile.SYMTYPE, target
                 tar.addfile(entry)
         layers = [
-            oci_archive.file_blob(oci_archive.LAYER, path)
+            write_oci_archive.file_blob(write_oci_archive.LAYER, path)
             for path in ([debian_layer(*self.packages), own] if self.packages else [own])
         ]
         start = {"Cmd": self.command} if self.command else {"Entrypoint": self.entrypoint or [*self.files][:1]}
@@ -42,13 +42,13 @@ class Image:
         config = {
             "architecture": "amd64",
             "os": "linux",
-            "config": {**start, "Env": [f"{oci_archive.PATH}:/ko-app"], "User": self.user},
+            "config": {**start, "Env": [f"{write_oci_archive.PATH}:/ko-app"], "User": self.user},
             "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]},
         }
-        oci_archive.write_archive(
+        write_oci_archive.write_archive(
             archive,
             ref,
-            config=oci_archive.bytes_blob(oci_archive.CONFIG, oci_archive.encode_canonical_json(config)),
+            config=write_oci_archive.bytes_blob(write_oci_archive.CONFIG, write_oci_archive.encode_canonical_json(config)),
             layers=layers,
         )
         own.unlink()

@@ -5,13 +5,13 @@ import shutil
 from contextlib import contextmanager
 
 from sloth.addon_manager.definition import get_go_sources_directory, load_addon
-from sloth.addon_manager.render import LABEL
+from sloth.addon_manager.render_manifest_templates import LABEL
+from sloth.artifacts.artifact_list_json_format import dump_index
 from sloth.artifacts.blob_store import Store
 from sloth.artifacts.build_from_source.go_builder import GoBuilder
-from sloth.artifacts.index_format import dump_index
-from sloth.artifacts.mirror import INDEX, Mirror
+from sloth.artifacts.local_mirror_directory import INDEX, Mirror
 from sloth.artifacts.mirror_layout import Variant
-from sloth.files.paths import cache_dir
+from sloth.files.data_and_cache_directories import cache_dir
 from tests import release_files
 from tests.e2e.cluster import Bed, docker, eventually
 from tests.e2e.long.addons.images import IMAGES, Image

@@ -10,7 +10,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.artifacts.build_from_source.toolchain import find_toolchain
+from sloth.artifacts.build_from_source.find_go_toolchain import find_toolchain
 from tests.tools import cache
 
 SOURCE = Path(__file__).parent / "source"

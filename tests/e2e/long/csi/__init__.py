@@ -3,7 +3,7 @@
 import hashlib
 from pathlib import Path
 
-from sloth.artifacts.oci_archive import write_image
+from sloth.artifacts.write_oci_archive import write_image
 from tests.e2e.long.addons.programs import go
 from tests.tools import cache
 

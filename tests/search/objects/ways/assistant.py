@@ -8,8 +8,8 @@ from functools import partial
 import mcp
 
 from sloth.assistant.mcp_server import build_server
-from sloth.fleet.scope import open_owner_scope
-from sloth.model.options import Options
+from sloth.fleet.request_scope import open_owner_scope
+from sloth.model.common_command_options import Options
 from tests.search.objects.judge import Said
 from tests.search.objects.ways.kube import apply_set_twice
 from tests.search.objects.ways.page import read_texts, send

@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from sloth.runtime.terminal_user import TerminalUser
+from sloth.runtime.terminal_prompts_and_progress import TerminalUser
 from tests.search.objects.judge import Said
 from tests.search.objects.trial import MAKERS
 

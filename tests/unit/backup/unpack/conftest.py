@@ -14,16 +14,16 @@ from unittest.mock import Mock
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from sloth.backup import unpack
+from sloth.backup import unpack_volume_on_node
 from sloth.backup.integrity import read_damage_report
 from sloth.backup.names import build_volume_filename
 from sloth.backup.storage import DirectoryLocation
+from sloth.engine.graceful_stop_on_ctrl_c import Stop
 from sloth.engine.script_runner import run_script
-from sloth.engine.stop import Stop
-from sloth.model.options import Options
+from sloth.model.common_command_options import Options
+from sloth.model.local_volume_types import VolumeCopy
 from sloth.model.secret import Secret
-from sloth.model.volume import VolumeCopy
-from sloth.runtime.backup_files import open_volume_backup
+from sloth.runtime.open_backup_files import open_volume_backup
 from tests.tools import require
 from tests.unit.backup.material import keys, pack_command
 from tests.unpacking import pack_in_earlier_format, require_packers, run_unpack_step
@@ -101,7 +101,11 @@ class Node:
         return open_volume_backup(context, self.place, self.copy, keys().key)
 
     def restore(self, **how):
-        return self.drive(unpack.unpack_volume_backup(self.open(), unpack.Target("work-1", str(self.folder), **how)))
+        return self.drive(
+            unpack_volume_on_node.unpack_volume_backup(
+                self.open(), unpack_volume_on_node.Target("work-1", str(self.folder), **how)
+            )
+        )
 
     def drive(self, script):
         return run_script(script, self, node="work-1", phase="", emit=self.events.append, journal=Mock(), stop=self.stop)
@@ -136,8 +140,8 @@ def node(tmp_path, monkeypatch):
     for program in ("curl", "openssl", "perl", "ssh-keygen"):
         require(program)
     monkeypatch.setattr(serialization, "load_pem_private_key", _load_key)
-    monkeypatch.setattr(unpack, "_PART_BYTES", 200_000)
-    monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
+    monkeypatch.setattr(unpack_volume_on_node, "_PART_BYTES", 200_000)
+    monkeypatch.setattr("sloth.net.retry_node_transfer._PAUSE", 0)
     with ThreadingHTTPServer(("127.0.0.1", 0), Bucket) as server:
         server.node = Node(tmp_path, server.server_port)
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()

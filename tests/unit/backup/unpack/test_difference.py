@@ -13,7 +13,7 @@ import pytest
 from sloth.backup.integrity import read_damage_report
 from sloth.backup.names import build_volume_filename
 from sloth.errors import ConnectError, KubernetesError, StepError, UsageError
-from sloth.model.volume import Base
+from sloth.model.local_volume_types import Base
 from tests.tools import missing, system
 from tests.unit.backup.material import CHANGED, keys, pack_command
 from tests.unit.backup.unpack.conftest import BACKUP, ROWS

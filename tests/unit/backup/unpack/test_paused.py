@@ -17,7 +17,7 @@ import pytest
 from sloth.backup.names import build_volume_filename
 from sloth.backup.scripts import render_template
 from sloth.errors import UsageError
-from sloth.model.volume import Base
+from sloth.model.local_volume_types import Base
 from tests.tools import missing
 from tests.unit.backup.material import keys
 from tests.unit.backup.unpack.conftest import BACKUP, ROWS

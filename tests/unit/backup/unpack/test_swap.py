@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.unpack import normalize_member
+from sloth.backup.unpack_volume_on_node import normalize_member
 from sloth.errors import StepError, UsageError
 from tests.tools import missing
 from tests.unit.backup.unpack.conftest import ROWS

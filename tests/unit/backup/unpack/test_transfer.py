@@ -8,17 +8,17 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup import unpack
-from sloth.backup.encrypted_stream import DamagedFileError, verify_chunks
+from sloth.backup import unpack_volume_on_node
+from sloth.backup.decrypt_and_verify_stream import DamagedFileError, verify_chunks
 from sloth.backup.scripts import render_template
 from sloth.errors import ConnectError, Interrupted, SlothError
-from sloth.model.step import Put
-from sloth.ssh.session import SshTransport
+from sloth.model.node_step_types import Put
+from sloth.ssh.step_batch_session import SshTransport
 from tests.unit.backup.material import keys
 from tests.unit.backup.unpack.conftest import ROWS, WAYS
 from tests.unit.ssh.ssh_server import Server
 
-COVERS = ("sloth/backup/encrypted_stream.py",)
+COVERS = ("sloth/backup/decrypt_and_verify_stream.py",)
 
 
 def flip(data, at):
@@ -63,9 +63,9 @@ def test_transfer_outlives_each_ssh_connection(node, monkeypatch):
         with closing(SshTransport().open(server.login())) as session:
             return session.run(own)
 
-    monkeypatch.setattr(unpack, "JOBS", f"{node.home}/jobs")
-    monkeypatch.setattr(unpack, "PROGRAM", f"{node.home}/jobs/program")
-    monkeypatch.setattr(unpack, "render_template", lambda name: render_template(name).replace("sync -f", "sync"))
+    monkeypatch.setattr(unpack_volume_on_node, "JOBS", f"{node.home}/jobs")
+    monkeypatch.setattr(unpack_volume_on_node, "PROGRAM", f"{node.home}/jobs/program")
+    monkeypatch.setattr(unpack_volume_on_node, "render_template", lambda name: render_template(name).replace("sync -f", "sync"))
     node.back_up("parts")
     node.run = run
     with closing(Server(node.home)) as server:
@@ -128,7 +128,9 @@ def test_download_goes_on_after_breaks_and_with_a_new_address(node):
 
 @pytest.mark.parametrize("faults", [["cut", 503], ["cut", 403], ["cut", 301], [301]])
 def test_bucket_that_fails_is_no_damage(node, monkeypatch, faults):
-    monkeypatch.setattr(unpack, "render_template", lambda name: render_template(name).replace("attempts=60", "attempts=1"))
+    monkeypatch.setattr(
+        unpack_volume_on_node, "render_template", lambda name: render_template(name).replace("attempts=60", "attempts=1")
+    )
     node.back_up("url")
     node.faults = list(faults)
     assert fail(node) == "volumes/not-read" and not node.is_noted()
@@ -205,10 +207,10 @@ def test_ctrl_c_ends_the_transfer(node):
 def test_node_checks_only_a_copy_that_it_can_fetch(node):
     for way in ("parts", "url"):
         node.back_up(way)
-        assert node.drive(unpack.verify_volume_backup(node.open(), "work-1")) == (way == "url")
+        assert node.drive(unpack_volume_on_node.verify_volume_backup(node.open(), "work-1")) == (way == "url")
     node.copy = replace(node.copy, sha256="0" * 64)
     with pytest.raises(SlothError, match="does not match its manifest"):
-        node.drive(unpack.verify_volume_backup(node.open(), "work-1"))
+        node.drive(unpack_volume_on_node.verify_volume_backup(node.open(), "work-1"))
     assert node.is_unchanged() and not node.count_sent()
 
 

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.cluster import Cluster
-from sloth.model.facts import Facts
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Lease, Machine, Node, Profile
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec, KubernetesSpec, PoolSpec, Role
 from sloth.registry import distribution
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sloth.errors import StepError
+from sloth.model.node_step_types import Ask, Do, Put, Result, Script, Step, Upload, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Script, Step, Upload, Wait
 
 Answer = Result | str | StepError
 Transcript = dict[str, list[list[Step]]]  # the round trips of each script
@@ -83,7 +83,7 @@ def describe_step(step: Step) -> str:
         case Wait():
             lines += [f"until: {step.until}", f"timeout: {step.timeout:g} s", f"diagnose: {step.diagnose}", f"hint: {step.hint}"]
         case Do() if step.title.startswith(("install /", "import ")):
-            lines += ["(a step of sloth.contracts.artifact_delivery)"]
+            lines += ["(a step of sloth.contracts.artifact_install_steps)"]
         case Do():
             lines += [f"unless: {step.unless}"] if step.unless else []
             lines += [step.run, f"hint: {step.hint}"]

@@ -7,12 +7,12 @@ import subprocess
 
 import pytest
 
-from sloth.certificates.ca_rotation import STAGES, Authority, Rotation
-from sloth.certificates.distribution_capabilities import RotatesAuthorities
+from sloth.certificates.ca_rotation_stages import STAGES, Authority, Rotation
+from sloth.certificates.distribution_protocols import RotatesAuthorities
+from sloth.model.node_step_types import Put, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Put, Wait
 from sloth.operations.certificates.generate_keys import create_ca
-from sloth.testing.contract import check_steps
+from sloth.testing.plugin_contract_checks import check_steps
 
 from .clusters import KUBEADM, cluster
 from .run import run

@@ -11,18 +11,18 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.model.encryption import IDENTITY, create_initial_encryption, start_key_rotation
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do, Put, Wait
 from sloth.model.secret import Secret
+from sloth.model.secrets_at_rest_key_rotation import IDENTITY, create_initial_encryption, start_key_rotation
 from sloth.model.spec import KubernetesSpec
-from sloth.model.step import Do, Put, Wait
-from sloth.testing.contract import check_steps
-from sloth.testing.script import rehearse
+from sloth.testing.dry_run_script_steps import rehearse
+from sloth.testing.plugin_contract_checks import check_steps
 
 from .clusters import KUBEADM, cluster, kubernetes
 from .run import transcribe
 
-COVERS = ("sloth/model/encryption.py",)
+COVERS = ("sloth/model/secrets_at_rest_key_rotation.py",)
 
 ROOT = Path(__file__).parents[4]
 SEED = Secret("ab" * 32, known=False)

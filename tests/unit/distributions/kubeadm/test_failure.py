@@ -12,8 +12,8 @@ from sloth.contracts.distribution import JoinInfo
 from sloth.engine.operation_log import NullOperationLog
 from sloth.engine.script_runner import run_script
 from sloth.errors import StepError
+from sloth.model.node_step_types import Result
 from sloth.model.secret import Secret
-from sloth.model.step import Result
 from tests.unit.engine.shells import execute
 
 from .clusters import KUBEADM, cluster

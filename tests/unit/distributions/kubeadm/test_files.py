@@ -12,10 +12,10 @@ import pytest
 import yaml
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Profile
+from sloth.model.node_step_types import Ask, Do, Put, Step, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Step, Wait
 
 from .clusters import CONTAINER, KUBEADM, artifacts, cluster
 from .run import run

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Node
+from sloth.model.node_step_types import Script
 from sloth.model.secret import Secret
-from sloth.model.step import Script
 
 from .clusters import CONTAINER, KUBEADM, cluster, facts
 from .run import Transcript, run, transcribe

@@ -5,8 +5,8 @@ import subprocess
 import pytest
 import yaml
 
-from sloth.model.facts import Facts
-from sloth.model.step import Do
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do
 
 from .clusters import KUBEADM, cluster, kubernetes
 from .test_files import files

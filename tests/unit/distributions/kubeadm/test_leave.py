@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
-from sloth.model.step import Result
+from sloth.model.node_step_types import Result
 
 from .clusters import KUBEADM, cluster
 from .run import Answer, Run, run

@@ -10,15 +10,15 @@ import pytest
 
 from sloth.backup.state_entries import OperationResult, with_last_result, with_next_revision
 from sloth.contracts.lifecycle import HasEtcd, Restores
-from sloth.model.encryption import Encryption, advance_rotation, create_initial_encryption, start_key_rotation
+from sloth.model.node_step_types import Ask, Put, Result
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Put, Result
+from sloth.model.secrets_at_rest_key_rotation import Encryption, advance_rotation, create_initial_encryption, start_key_rotation
 from sloth.state.record_json import dump_record, parse_record
-from sloth.testing.contract import READING_VERBS
+from sloth.testing.plugin_contract_checks import READING_VERBS
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, VERSION, cluster
 from tests.unit.distributions.kubeadm.run import run
 
-COVERS = ("sloth/backup/aside.py",)
+COVERS = ("sloth/backup/move_node_data_aside.py",)
 
 SEED, OTHER = Secret("ab" * 32), Secret("cd" * 32)
 THREE = cluster(3, 1)

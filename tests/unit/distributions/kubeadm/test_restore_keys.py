@@ -5,12 +5,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.model.encryption import create_initial_encryption, merge_after_restore, parse
-from sloth.model.facts import Facts
+from sloth.model.node_inspection_facts import Facts
 from sloth.model.secret import Secret
+from sloth.model.secrets_at_rest_key_rotation import create_initial_encryption, merge_after_restore, parse
 from sloth.operations.backup import restore_flow
 from sloth.phases.completion_marker import digest_steps
-from sloth.phases.prepare import Prepare
+from sloth.phases.prepare_hosts_for_kubernetes import Prepare
 
 from .clusters import KUBEADM, cluster
 

@@ -10,8 +10,8 @@ import yaml
 
 from sloth.contracts.distribution import JoinInfo
 from sloth.errors import KubernetesError, StepError, TooSlow
+from sloth.model.node_step_types import Put, Result
 from sloth.model.secret import Secret
-from sloth.model.step import Put, Result
 
 from .clusters import KUBEADM, cluster, facts, kubernetes
 from .run import Run, run

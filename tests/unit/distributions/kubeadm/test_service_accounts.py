@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
+from sloth.model.node_step_types import Ask, Do, Put, Result, Wait
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, Result, Wait
-from sloth.testing.contract import check_steps
+from sloth.testing.plugin_contract_checks import check_steps
 
 from .clusters import KUBEADM, cluster
 

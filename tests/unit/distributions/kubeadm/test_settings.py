@@ -7,10 +7,10 @@ import pytest
 import yaml
 
 from sloth.contracts.lifecycle import Reconfigures
-from sloth.model.facts import Facts
-from sloth.model.step import Do, Put, Result, Wait
-from sloth.phases.inspect import parse_inspection_facts
-from sloth.testing.contract import check_steps
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.node_step_types import Do, Put, Result, Wait
+from sloth.phases.gather_node_facts import parse_inspection_facts
+from sloth.testing.plugin_contract_checks import check_steps
 
 from .clusters import KUBEADM, cluster, kubernetes
 from .run import run

@@ -10,9 +10,9 @@ from dataclasses import replace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL
-from sloth.model.step import Do
+from sloth.model.node_step_types import Do
 
 from .clusters import KUBEADM, cluster
 from .run import run

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.step import Put, Result
+from sloth.model.node_step_types import Put, Result
 from tests.unit.distributions.kubeadm.clusters import CONTAINER, KUBEADM, cluster, facts, kubernetes
 
 QUICK = replace(CONTAINER, quick_start=True, cpu_share=2)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from importlib import import_module
 
-from sloth.model.cluster import Cluster
+from sloth.model.cluster_run_snapshot import Cluster
 from sloth.model.node import Machine
 from sloth.model.plan import Plan
-from sloth.model.record import Record
+from sloth.model.saved_cluster_state import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.node_setup.finalize_cluster import Seen
 from sloth.phases.machines.create import build_node

@@ -8,7 +8,9 @@ from itertools import pairwise
 import pytest
 import yaml
 
-from sloth.model.encryption import (
+from sloth.model.node_inspection_facts import Facts
+from sloth.model.secret import Secret
+from sloth.model.secrets_at_rest_key_rotation import (
     Encryption,
     advance_rotation,
     list_unknown_keys,
@@ -17,14 +19,12 @@ from sloth.model.encryption import (
     start_key_rotation,
     start_rotation_to_plaintext,
 )
-from sloth.model.facts import Facts
-from sloth.model.secret import Secret
-from sloth.phases.unknown_encryption_keys import KEYS_FACT
+from sloth.phases.check_state_has_encryption_keys import KEYS_FACT
 
 from .clusters import KUBEADM
 from .test_encryption import NOW, ROTATING
 
-COVERS = ("sloth/phases/unknown_encryption_keys.py",)
+COVERS = ("sloth/phases/check_state_has_encryption_keys.py",)
 
 kubeadm = import_module("..encryption", type(KUBEADM).__module__)
 OTHER = Secret("ef" * 32, known=False)

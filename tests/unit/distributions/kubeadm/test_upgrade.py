@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.contracts.lifecycle import HasEtcd, HasKubectl, Preloads, Upgrades
-from sloth.model.cluster import Cluster
-from sloth.testing.contract import check_steps
+from sloth.model.cluster_run_snapshot import Cluster
+from sloth.testing.plugin_contract_checks import check_steps
 
 from .clusters import CONTAINER, KUBEADM, cluster
 from .run import Transcript, run

@@ -1,9 +1,9 @@
 """What verbs about single nodes really send to a kubeadm cluster."""
 
-from sloth.etcd.members import Member
-from sloth.etcd.steps import query_members, remove_member, snapshot, wait_healthy
-from sloth.model.step import Result
-from sloth.node_setup.kubectl.api import check_node_alive, wait_for_node_ready
+from sloth.etcd.member_and_snapshot_steps import query_members, remove_member, snapshot, wait_healthy
+from sloth.etcd.parse_member_list import Member
+from sloth.model.node_step_types import Result
+from sloth.node_setup.kubectl.api_and_node_readiness import check_node_alive, wait_for_node_ready
 from sloth.node_setup.kubectl.uncordon import uncordon_step
 from sloth.phases.nodes.reboot import schedule_reboot, wait_for_boot
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster

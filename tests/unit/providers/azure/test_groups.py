@@ -7,14 +7,14 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.model.ownership import Deletion, Evidence, classify_by_owner
+from sloth.model.cloud_resource_ownership import Deletion, Evidence, classify_by_owner
 from sloth.model.spec import ClusterSpec
 from tests.clouds import specs, strict
 from tests.clouds.fakes import aks, azure
 from tests.clouds.fakes.rules import Refused
 from tests.clouds.graph import asked
 
-COVERS = ("sloth/model/ownership.py",)
+COVERS = ("sloth/model/cloud_resource_ownership.py",)
 
 CLOUD = registry.provider("azure")
 AKS = registry.managed("aks")

@@ -8,7 +8,7 @@ import pytest
 
 from sloth import registry
 from sloth.errors import CredentialsError
-from sloth.model.cloud import Volume, Wanted
+from sloth.model.cloud_plugin_types import Volume, Wanted
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.pulumi.error_translation import classify_error_text
 from tests.clouds import specs, strict

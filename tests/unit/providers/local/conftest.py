@@ -16,9 +16,9 @@ from typing import Any
 import pytest
 
 from sloth import registry
-from sloth.model.artifact import Artifact, Delivery
-from sloth.model.event import Event
+from sloth.model.node_binary_and_image_types import Artifact, Delivery
 from sloth.model.plan import MachineRequest
+from sloth.model.progress_event_types import Event
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
 

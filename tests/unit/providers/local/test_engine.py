@@ -6,11 +6,11 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.errors import MachinesError
-from sloth.operations.doctor import tool_checks
-from sloth.operations.doctor.finding import Context
+from sloth.operations.doctor import docker_and_go_checks
+from sloth.operations.doctor.finding_and_context_types import Context
 from tests.unit.providers.local.conftest import Cluster
 
-COVERS = ("sloth/operations/doctor/tool_checks.py", "sloth/operations/doctor/finding.py")
+COVERS = ("sloth/operations/doctor/docker_and_go_checks.py", "sloth/operations/doctor/finding_and_context_types.py")
 
 NFT = ["nft_nat", "nft_fib_ipv4", "nft_numgen"]
 UNSUPPORTED = [
@@ -60,11 +60,11 @@ def test_unsupported_engine_stops_up_before_downloads_and_fails_doctor(engine, t
     engine.set(**state)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
-    monkeypatch.setattr("sloth.runtime.artifacts.prepare_delivery", lambda *_, **__: pytest.fail("downloads began"))
+    monkeypatch.setattr("sloth.runtime.fetch_node_artifacts.prepare_delivery", lambda *_, **__: pytest.fail("downloads began"))
     (tmp_path / "sloth.yaml").write_text(CliRunner().invoke(app, ["init"]).stdout)
     done = CliRunner().invoke(app, ["up"])
     assert done.exit_code == 12 and "local/engine-unsupported" in done.output and name in done.output
-    finding = tool_checks.check_docker_kind(Context(providers=("local",), data_dir=tmp_path))
+    finding = docker_and_go_checks.check_docker_kind(Context(providers=("local",), data_dir=tmp_path))
     assert not finding.ok and name in finding.detail
 
 

@@ -12,7 +12,7 @@ import pytest
 from sloth import registry
 from sloth.contracts.provider import WorksAhead
 from sloth.errors import MachinesError
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from tests.unit.providers.local.conftest import Cluster, Engine, part, put_command
 
 packages, bake = part("packages"), part("bake")

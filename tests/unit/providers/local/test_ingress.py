@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from tests.unit.providers.local.conftest import Cluster, Engine
 
 INGRESS = "sloth-demo-ingress"

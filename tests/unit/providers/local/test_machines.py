@@ -7,7 +7,7 @@ import json
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.registry import provider
 from tests.unit.providers.local.conftest import Cluster, Engine, request
 

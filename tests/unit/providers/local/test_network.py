@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import MachinesError
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from tests.unit.providers.local.conftest import Cluster, Engine, part, put_command
 
 network, ports = part("network"), part("ports")

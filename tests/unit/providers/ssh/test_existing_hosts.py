@@ -6,16 +6,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth import registry
-from sloth.contracts.known_hosts import keys_of
+from sloth.contracts.parse_known_hosts import keys_of
 from sloth.contracts.provider import LoginOptions
 from sloth.errors import CredentialsError, MachinesError
-from sloth.model.artifact import Delivery
+from sloth.model.node_binary_and_image_types import Delivery
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
 from sloth.ssh.keys import generate_key_pair, host_pattern, strip_key_comment
 
-COVERS = ("sloth/contracts/known_hosts.py",)
+COVERS = ("sloth/contracts/parse_known_hosts.py",)
 
 KEY = strip_key_comment(generate_key_pair().public)
 SSH = registry.provider("ssh")

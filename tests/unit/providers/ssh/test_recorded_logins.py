@@ -8,17 +8,17 @@ import pytest
 
 from sloth.config.load import load_recorded_spec
 from sloth.config.schema_formats import FORMATS
-from sloth.contracts.secret_ref import resolve
-from sloth.contracts.ssh_config import Destination, read_config
+from sloth.contracts.read_user_ssh_config import Destination, read_config
+from sloth.contracts.resolve_secret_references import resolve
 from sloth.errors import ConfigError, ManyErrors, flat
-from sloth.model.command_needs import LOOKUP
-from sloth.model.options import Options
-from sloth.model.user import User
+from sloth.model.command_preconditions import LOOKUP
+from sloth.model.common_command_options import Options
+from sloth.model.user_interaction import User
+from sloth.phases.assign_node_names_and_addresses import Leases
 from sloth.phases.cluster_links import ReadLinks
-from sloth.phases.leases import Leases
 from sloth.phases.machines.create import Machines
-from sloth.runtime.context import run_context
-from sloth.runtime.spec import data_root, load_selected_spec, state_of
+from sloth.runtime.load_spec_and_state import data_root, load_selected_spec, state_of
+from sloth.runtime.run_context import run_context
 from sloth.runtime.spec_location import remember_spec_location
 from sloth.ssh.keys import generate_key_pair, strip_key_comment
 from sloth.state.record_json import parse_record

@@ -1,7 +1,0 @@
-"""Lists the migrations that every inspection checks for, in the order in which `up` runs them."""
-
-from sloth.node_setup.migrations.early_filter import EARLY_FILTER
-from sloth.node_setup.migrations.outdated_dns import OUTDATED_DNS
-
-MIGRATIONS = (EARLY_FILTER, OUTDATED_DNS)
-MIGRATIONS_QUESTION = "".join(migration.question for migration in MIGRATIONS)
