@@ -1,7 +1,4 @@
-"""Decides whether a chart needs a new revision, and which rendered objects the revision contains.
-
-docs/decisions/0029-charts.md gives the reasons.
-"""
+"""Decides whether a chart needs a new revision, and which objects the revision contains (docs/decisions/0029-charts.md)."""
 
 from __future__ import annotations
 
@@ -257,10 +254,7 @@ class ChartRelease:
         return replace(revision, release=release, earlier=[*moved, *self._stored_revisions], renewals=renewals)
 
     def _read_moved_revisions(self) -> list[Release]:
-        """Return the addon's revisions in its former namespace.
-
-        Raises KubernetesError if the revisions have a different release name.
-        """
+        """Return the addon's revisions in its former namespace. Raises KubernetesError if their release name differs."""
         identity = self._renderer.identity
         found = [] if self._current_revisions else [release for release in self.releases.read() if release.identity != identity]
         for release in found:
@@ -377,10 +371,7 @@ class ChartRelease:
         return replace(fresh, release=replace(fresh.release, objects=objects, hooks=hooks), random={})
 
     def _find_earlier_generated_keys(self, present: Mapping[SecretKey, str]) -> set[SecretKey]:
-        """Return the Secret keys whose values the chart generated earlier.
-
-        Comparing two renderings does not reveal these keys if the chart looks up the existing values.
-        """
+        """Return the Secret keys that the chart generated earlier. A comparison of renderings misses looked-up keys."""
         found = {key for release in self._current_revisions for key in release.origin.generated or ()}
         unnoted = [release for release in self._current_revisions if release.origin.generated is None]
         unknown = list_secret_values([item for release in unnoted for item in release.objects])
@@ -443,10 +434,7 @@ class ChartRelease:
         return [item for item in own if item["kind"] not in KINDS_WITH_CONTENT]
 
     def _runs_without_release(self) -> bool:
-        """Return whether the chart's objects are in the cluster without a stored release.
-
-        This happens if sloth applied the chart before sloth stored releases, or if the revisions were deleted.
-        """
+        """Return whether the chart runs without a stored release, because an older sloth stored none or it was deleted."""
         applied = {
             get_object_identity(item)
             for item in self._live_objects

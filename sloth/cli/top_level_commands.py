@@ -37,7 +37,8 @@ from sloth.operations.state import unlock_command as unlock
 def register(app: typer.Typer) -> None:
     """Add the commands."""
     for module in (
-        init, validate, plan, up, recover, ssh, kubeconfig, export, down, doctor, unlock, explain_code_or_spec_field, help_command,
-        list_clusters, power, maintain, offboard, outdated, propose_and_reconcile_commands, web_ui_command, conformance, ask, approve_assistant_plan, forecast_cost_suggest_commands, mcp, security_scan_command,
+        init, validate, plan, up, recover, ssh, kubeconfig, export, down, doctor, unlock, explain_code_or_spec_field,
+        help_command, list_clusters, power, maintain, offboard, outdated, propose_and_reconcile_commands, web_ui_command,
+        conformance, ask, approve_assistant_plan, forecast_cost_suggest_commands, mcp, security_scan_command,
     ):  # fmt: skip
         module.register(app)

@@ -2,7 +2,7 @@
 
 The Pulumi adapter (`sloth.pulumi`) runs the program and the queries. A plugin never starts anything itself and keeps no state.
 The plugin class contains only data and validation. Code that needs the SDK (`pulumi_NAME`) lives in sibling modules, which are
-imported on first use:
+imported on first use (see docs/contributing/write-a-cloud.md):
 
     program.py      network(plan) · server(plan, server, shared) · balancer(plan, shared, servers)
                     ground(plan) · labels(plan), if a managed service builds on this cloud
@@ -22,8 +22,7 @@ imported on first use:
     kubernetes.json the conventions of this cloud's Kubernetes controllers
 
 A method marked "Runs as a query" is called inside a read-only Pulumi program. The survey is the query that lists the cluster's
-resources. A type token is Pulumi's name for a resource type, and an ability is a field of `Abilities`. See
-docs/contributing/write-a-cloud.md.
+resources. A type token is Pulumi's name for a resource type, and an ability is a field of `Abilities`.
 """
 
 from __future__ import annotations

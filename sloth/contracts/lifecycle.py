@@ -180,7 +180,10 @@ class Hardens(Protocol):
 
 @runtime_checkable
 class EncryptsSecrets(Protocol):
-    """A distribution that encrypts Kubernetes Secrets at rest according to `record.encryption` (see `sloth.model.secrets_at_rest_key_rotation`)."""
+    """A distribution that encrypts Kubernetes Secrets at rest according to `record.encryption`.
+
+    See `sloth.model.secrets_at_rest_key_rotation`.
+    """
 
     def encryption_applied(self, facts: Facts, cluster: Cluster) -> bool:
         """Return whether a node's API server uses the encryption configuration from the state, judging by the node's `facts`."""

@@ -164,7 +164,9 @@ class Prepares(Protocol):
 
 
 class Provider(ABC):
-    """The base class for provider plugins, which either implement `MakesMachines` or subclass `sloth.contracts.cloud_plugin_base.Cloud`.
+    """The base class for provider plugins.
+
+    A plugin either implements `MakesMachines` or subclasses `sloth.contracts.cloud_plugin_base.Cloud`.
 
     A provider is constructed without arguments, keeps no state, and imports heavy libraries only inside its methods.
     """

@@ -13,7 +13,7 @@ from msgspec import Struct
 from sloth.micro.login import BEARER, HEADER_NAME, Login
 from sloth.model import durations
 
-# Of a Kubernetes Service. gateway/versions.py says which of them its pods have too.
+# Of a Kubernetes Service. gateway/group_pods_by_routes.py says which of them its pods have too.
 ROUTES_ANNOTATION = "micro.sloth.dev/routes"  # its routes, as JSON
 OPENAPI_ANNOTATION = "micro.sloth.dev/openapi"  # the path of its OpenAPI document
 GATEWAY_ANNOTATION = "micro.sloth.dev/gateway"  # the namespace of its gateway; without it, every gateway serves it

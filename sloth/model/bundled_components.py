@@ -1,4 +1,6 @@
-"""Lists the components that distributions install themselves. `sloth.addon_manager.distribution_components` compares them with a spec.
+"""Lists the components that distributions install themselves.
+
+`sloth.addon_manager.distribution_components` compares them with a spec.
 
 Sources: k3s-io/k3s, folder manifests and #14557; rancher/rke2, charts/chart_versions.yaml, pkg/cli/types.go, pkg/rke2/np.go, its
 decision "Standalone Gateway API CRD Management" and the release notes of 1.36.

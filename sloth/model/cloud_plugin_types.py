@@ -209,7 +209,10 @@ FREE = ("network", "subnet", "firewall", "ssh key", "placement group", "interfac
 
 @dataclass(frozen=True, kw_only=True)
 class Found:
-    """A cloud resource that a survey found by the cluster's name. `sloth.model.cloud_resource_ownership` decides which cluster owns it."""
+    """A cloud resource that a survey found by the cluster's name.
+
+    `sloth.model.cloud_resource_ownership` decides which cluster owns it.
+    """
 
     kind: Kind
     id: str

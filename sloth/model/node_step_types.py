@@ -44,8 +44,8 @@ ONCE = Retry()
 class Ask:
     """A step that reads something on a node and changes nothing. A dry run executes it on existing nodes.
 
-    `run` begins with a reading verb (`sloth.testing.plugin_contract_checks.READING_VERBS`). `expected` is the assumed output for a node that
-    does not exist yet. With `check` false, a non-zero exit is an answer, not a failure.
+    `run` begins with a reading verb (`sloth.testing.plugin_contract_checks.READING_VERBS`). `expected` is the assumed output
+    for a node that does not exist yet. With `check` false, a non-zero exit is an answer, not a failure.
     """
 
     title: str

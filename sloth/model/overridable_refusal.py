@@ -7,7 +7,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Waiver:
-    """The full text of what an override flag would accept. `sloth.runtime.prompt_for_override_flags` decides whether and how the user is asked."""
+    """The full text of what an override flag would accept.
+
+    `sloth.runtime.prompt_for_override_flags` decides whether and how the user is asked.
+    """
 
     flag: str
     text: str

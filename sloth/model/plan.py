@@ -1,4 +1,7 @@
-"""Describes the difference between a spec and the state. A pure function in `sloth.phases.plan_node_changes` calculates the difference."""
+"""Describes the difference between a spec and the state.
+
+A pure function in `sloth.phases.plan_node_changes` calculates the difference.
+"""
 
 from __future__ import annotations
 

@@ -29,10 +29,11 @@ from sloth.model.progress_event_types import Activity, Event
 from sloth.model.saved_cluster_state import EMPTY, Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec
-from sloth.pulumi import apply_stack, assign_servers_to_stacks, success_marker
+from sloth.pulumi import apply_stack, success_marker
 from sloth.pulumi.account_check import ALL_IS_GONE, refuse_empty_account, refuse_other_account
 from sloth.pulumi.allow_address_in_firewalls import allow_address_in_stack
 from sloth.pulumi.apply_stack import Task
+from sloth.pulumi.assign_servers_to_stacks import build_server_plan, build_stack_plans, stack_name
 from sloth.pulumi.build_stack_program import Answers
 from sloth.pulumi.check_existing_network import check_existing_network
 from sloth.pulumi.clean_up_after_no_capacity import clean_up_refused_servers
@@ -342,9 +343,7 @@ class CloudMachines(Machines):
         record = self.record()
         key = next((each.ssh_public_key for each in requests.values()), record.ssh_public_key if record else "")
         boot = {name: self.user_data(request) for name, request in requests.items()}
-        plan = partial(
-            assign_servers_to_stacks.build_stack_plans, self.cloud, self.spec, placements, ssh_public_key=key, user_data=boot
-        )
+        plan = partial(build_stack_plans, self.cloud, self.spec, placements, ssh_public_key=key, user_data=boot)
         access = with_control_plane_sources(self.access(), self.spec, record, self.cloud.name)
         return self._addresses.assign(plan(access=access, cluster_id=get_cluster_id(record)))
 
@@ -364,14 +363,10 @@ class CloudMachines(Machines):
         off: frozenset[str] = frozenset(),
     ) -> dict[str, Task]:
         found = self._find_resources()
-        going = [
-            assign_servers_to_stacks.build_server_plan(name, placement, None)
-            for name, placement in self._recorded().items()
-            if name in gone
-        ]
+        going = [build_server_plan(name, placement, None) for name, placement in self._recorded().items() if name in gone]
         tasks = {}
         for number, plan in plans.items():
-            name = assign_servers_to_stacks.stack_name(self.cloud.name, number)
+            name = stack_name(self.cloud.name, number)
             tasks[name] = Task(
                 cloud=self.cloud,
                 stack=PulumiStack(self.engine, name),
@@ -449,6 +444,6 @@ class CloudMachines(Machines):
     def _stacks(self) -> list[str]:
         """Return the names of all stacks in the record or on this machine."""
         numbers = {int(str(placement.get("stack", 0))) for placement in self._recorded().values()}
-        names = {assign_servers_to_stacks.stack_name(self.cloud.name, number) for number in {0, *numbers}}
+        names = {stack_name(self.cloud.name, number) for number in {0, *numbers}}
         apart = {get_dns_stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these
         return sorted(names | (set(success_marker.list_local_stacks(self.engine.work)) - apart))

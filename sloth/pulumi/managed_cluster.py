@@ -1,4 +1,6 @@
-"""Manages a cloud's managed Kubernetes cluster with one Pulumi stack, implementing `sloth.contracts.managed_service_plugin_base.Service`.
+"""Manages a cloud's managed Kubernetes cluster with one Pulumi stack.
+
+Implements `sloth.contracts.managed_service_plugin_base.Service`.
 
 Every plan and change refreshes the state first, because managed clusters change by themselves and have few resources.
 """

@@ -378,8 +378,7 @@ def run_context(
     spec, rehearse = loaded.spec, rehearse or options.dry_run is not None
     if command.on_managed:
         refuse_managed(spec, command.on_managed)
-    state = state_of(options, spec.name)
-    lock = lock and not rehearse
+    state, lock = state_of(options, spec.name), lock and not rehearse
     with sharing_logins(), ExitStack() as stack:
         attributes: dict[str, str | bool] = {"k8s.cluster.name": spec.name, "sloth.dry_run": rehearse}
         stack.enter_context(tracing.span(f"run {command.name}", attributes, root=lock))

@@ -12,7 +12,7 @@ from sloth.model.cis_scan_distribution_layout import CisLayout
 from sloth.node_setup.file_templates import Texts, merged
 from sloth.security.cis_controls import CONTROL_PLANE, ON_EVERY_NODE, SETTINGS
 
-# What the script and the special cases of `cis.py` read, besides the settings of the controls.
+# What the script and the special cases of `evaluate_cis_controls.py` read, besides the settings of the controls.
 _FLAGS = "kubeconfig config config-dir config-file data-dir authentication-config authorization-config rotate-server-certificates"
 _FIELDS = ("anonymous.enabled", "anonymous.conditions.path", "authorizers.type", "serverTLSBootstrap")
 

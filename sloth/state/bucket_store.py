@@ -16,7 +16,9 @@ from sloth.state.store_base_class import KEPT_REVISIONS, RecordStore
 
 
 class StateObject(RecordStore):
-    """Implements `sloth.contracts.state_backend_protocols.StoredState` in a bucket. `data` = sloth's data directory on this machine.
+    """Implements `sloth.contracts.state_backend_protocols.StoredState` in a bucket.
+
+    `data` is sloth's data directory on this machine.
 
     Raises UsageError for an invalid cluster name.
     """

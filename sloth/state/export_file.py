@@ -1,7 +1,7 @@
 """Defines the format of `sloth state export`: the state, and the other data that a new machine needs.
 
-The content is the state's JSON with one more field, `kit`. The file is either encrypted like a state (`sloth.state.aes_gcm_file_format`) or
-plain.
+The content is the state's JSON with one more field, `kit`. The file is either encrypted like a state
+(`sloth.state.aes_gcm_file_format`) or plain.
 """
 
 from __future__ import annotations

@@ -29,7 +29,9 @@ _GUARDS = ("lock", "guard", "record.guard")
 
 
 class StateFile(RecordStore):
-    """Implements `sloth.contracts.state_backend_protocols.StoredState` in a directory. Raises UsageError for an invalid cluster name.
+    """Implements `sloth.contracts.state_backend_protocols.StoredState` in a directory.
+
+    Raises UsageError for an invalid cluster name.
 
     `data` is sloth's data directory, which holds the generated key, if that directory differs from `root`.
     """

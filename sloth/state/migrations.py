@@ -1,8 +1,8 @@
 """Converts the JSON of a state with an older schema to today's form, wherever a state is read.
 
-The conversion keeps the schema number. Only `sloth up` raises the number (`sloth.cluster.upgrade_state_schema`), because `up` also
-replaces the sloth on the nodes. Until then, that older sloth must be able to read what other commands save. It may also save the
-old form again, so every migration accepts both forms.
+The conversion keeps the schema number. Only `sloth up` raises the number (`sloth.cluster.upgrade_state_schema`), because `up`
+also replaces the sloth on the nodes. Until then, that older sloth must be able to read what other commands save. It may also save
+the old form again, so every migration accepts both forms.
 """
 
 from __future__ import annotations

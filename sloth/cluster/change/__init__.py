@@ -1,1 +1,1 @@
-"""Implements the code path that all changes to a cluster's nodes go through. Start reading at `run.py`."""
+"""Implements the code path that all changes to a cluster's nodes go through. Start at `node_change_workflow.py`."""

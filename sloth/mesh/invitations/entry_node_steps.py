@@ -52,7 +52,8 @@ class EntryInvitations:
 
 
 def read_invitations_step() -> Ask:
-    run = f"date +%s && {{ grep -rsH '' {FOLDER}; grep -Ls invitations {client_and_link_setup_steps.SCRIPT}; {BYPASS_TEST} && echo bypassed; true; }}"
+    script = client_and_link_setup_steps.SCRIPT
+    run = f"date +%s && {{ grep -rsH '' {FOLDER}; grep -Ls invitations {script}; {BYPASS_TEST} && echo bypassed; true; }}"
     return Ask(title="read the invitations", run=run, expected="0")
 
 

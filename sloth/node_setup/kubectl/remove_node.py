@@ -1,6 +1,6 @@
 """Removes a drained node from Kubernetes and from etcd. Refuses if etcd would lose quorum.
 
-The same for every distribution that has an administrator's kubectl (`api.py`) and etcd on control-plane nodes.
+The same for every distribution that has an administrator's kubectl (`api_and_node_readiness.py`) and etcd on control planes.
 """
 
 from __future__ import annotations

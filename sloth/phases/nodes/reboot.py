@@ -212,7 +212,8 @@ def wait_for_boot(node: Node, before: str, unit: str) -> Script[str]:
         title="wait for the reboot",
         until=f"[ \"$({READ_BOOT})\" != '{before}' ] && {kubelet}",
         timeout=300.0,
-        diagnose=f"{admin_kubectl_commands.WHY}; uptime; systemctl --failed --no-pager; journalctl -u {unit} -n 20 --no-pager -o cat",
+        diagnose=f"{admin_kubectl_commands.WHY}; uptime; systemctl --failed --no-pager; "
+        f"journalctl -u {unit} -n 20 --no-pager -o cat",
         hint="check the machine's console, then run the same command again",
     )
     _, boot = yield from run_steps([wait, Ask(title="read the boot id", run="cat /proc/sys/kernel/random/boot_id")])

@@ -1,6 +1,7 @@
 """Remembers the secrets that sloth has stored in the cluster, and refuses a value that has been replaced.
 
-An application keeps its replaced values in its own journal (`sloth.applications.fill_secrets_from_cluster`), and keeps the newer value.
+An application keeps its replaced values in its own journal (`sloth.applications.fill_secrets_from_cluster`),
+and keeps the newer value.
 """
 
 from __future__ import annotations

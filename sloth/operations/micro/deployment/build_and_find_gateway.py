@@ -11,7 +11,18 @@ from typing import Any
 import msgspec
 
 from sloth.kube.wire import Object
-from sloth.micro.gateway import pod_arguments_and_mounts
+from sloth.micro.gateway.pod_arguments_and_mounts import (
+    CLIENT_CA_MOUNT,
+    CLUSTER_RULES,
+    DRAIN_SECONDS,
+    LIVE_PATH,
+    METRICS_PATH,
+    PORT,
+    READY_PATH,
+    STATUS_PORT,
+    TLS_MOUNT,
+    envoy_arguments,
+)
 from sloth.micro.gateway.service_discovery import is_claiming_routes
 from sloth.micro.gateway.settings import GatewaySettings, read_settings
 from sloth.micro.route_types_and_checks import GATEWAY_PODS, PROJECT_LABEL
@@ -25,7 +36,7 @@ _FORMAT_ANNOTATION, _FORMAT = "micro.sloth.dev/format", 4
 _SETTINGS, _SHARED = "/etc/sloth/gateway", "/run/gateway"
 # Kubernetes mounts the account's token, which may list all pods, only where a container leaves this path free.
 _NO_TOKEN = {"name": "no-token", "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount", "readOnly": True}
-_GRACE_SECONDS = pod_arguments_and_mounts.DRAIN_SECONDS + 10
+_GRACE_SECONDS = DRAIN_SECONDS + 10
 
 
 @dataclass(frozen=True)
@@ -78,33 +89,23 @@ def create_gateway(
 ) -> list[Object]:
     """Return the gateway's objects. Changed settings replace the pods, so that the settings are in effect when `deploy` ends."""
     text = msgspec.json.encode(settings).decode()
-    secrets = (
-        {
-            pod_arguments_and_mounts.TLS_MOUNT: settings.tls.secret,
-            pod_arguments_and_mounts.CLIENT_CA_MOUNT: settings.tls.client_ca_secret,
-        }
-        if settings.tls
-        else {}
-    )
+    secrets = {TLS_MOUNT: settings.tls.secret, CLIENT_CA_MOUNT: settings.tls.client_ca_secret} if settings.tls else {}
     mounted = {path.rpartition("/")[2]: (path, secret) for path, secret in secrets.items() if secret}
     shared, scheme = {"name": "shared", "mountPath": _SHARED}, "https" if settings.tls else "http"
     envoy = home.create_container(
         "envoy",
         "envoy",
-        ["envoy", *pod_arguments_and_mounts.envoy_arguments(_SHARED)],
+        ["envoy", *envoy_arguments(_SHARED)],
         cpu="50m",
         memory="128Mi",
-        ports=[
-            {"name": scheme, "containerPort": pod_arguments_and_mounts.PORT},
-            {"name": "status", "containerPort": pod_arguments_and_mounts.STATUS_PORT},
-        ],
+        ports=[{"name": scheme, "containerPort": PORT}, {"name": "status", "containerPort": STATUS_PORT}],
         volumeMounts=[
             shared,
             dict(_NO_TOKEN),
             *({"name": name, "mountPath": path, "readOnly": True} for name, (path, _) in mounted.items()),
         ],
-        lifecycle={"preStop": {"sleep": {"seconds": pod_arguments_and_mounts.DRAIN_SECONDS}}},
-        **create_probes("status", pod_arguments_and_mounts.LIVE_PATH, pod_arguments_and_mounts.READY_PATH),
+        lifecycle={"preStop": {"sleep": {"seconds": DRAIN_SECONDS}}},
+        **create_probes("status", LIVE_PATH, READY_PATH),
     )
 
     def create_pilot(name: str, *words: str) -> Object:
@@ -115,10 +116,7 @@ def create_gateway(
     workload = home.create_workload(
         NAME,
         replicas,
-        {
-            CHECKSUM: hashlib.sha256(text.encode()).hexdigest(),
-            **home.metrics_annotations(pod_arguments_and_mounts.STATUS_PORT, pod_arguments_and_mounts.METRICS_PATH),
-        },
+        {CHECKSUM: hashlib.sha256(text.encode()).hexdigest(), **home.metrics_annotations(STATUS_PORT, METRICS_PATH)},
         serviceAccountName=NAME,
         terminationGracePeriodSeconds=_GRACE_SECONDS,
         initContainers=[create_pilot("init", "--init")],
@@ -138,7 +136,7 @@ def create_gateway(
     config["metadata"]["annotations"] = {_FORMAT_ANNOTATION: str(_FORMAT)}
     return [
         home.create_object("v1", "ServiceAccount", NAME),
-        *home.grant(NAME, "ClusterRole", NAME, pod_arguments_and_mounts.CLUSTER_RULES),
+        *home.grant(NAME, "ClusterRole", NAME, CLUSTER_RULES),
         config,
         _create_headless_service(home),
         *workload,
@@ -152,9 +150,7 @@ def _create_headless_service(home: Home) -> Object:
     Apps trust `x-sloth-*` headers only from these addresses.
     """
     spec = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": home.select(NAME)}
-    return home.create_object(
-        "v1", "Service", GATEWAY_PODS, spec=spec | {"ports": [{"name": "gateway", "port": pod_arguments_and_mounts.PORT}]}
-    )
+    return home.create_object("v1", "Service", GATEWAY_PODS, spec=spec | {"ports": [{"name": "gateway", "port": PORT}]})
 
 
 def is_gateway_deleted(changes: Sequence[dict[str, Any]]) -> bool:

@@ -32,7 +32,7 @@ from sloth.operations.micro.dependencies.uv import Uv, configure_uv, find_lock
 from sloth.operations.micro.load_project import PACKAGE, Project
 
 SLOTH_SITE, PROJECT_SITE = "opt/sloth", "opt/dependencies"
-_LIBRARY = ("__init__.py", "errors.py", "hints.py", "install_hints.py", "files", "kube", "micro", "model", "net")
+_LIBRARY = ("__init__.py", "errors.py", "add_options_to_hints.py", "install_hints.py", "files", "kube", "micro", "model", "net")
 _MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 _GLIBC = 34  # 2.34 or newer is in every base
 
