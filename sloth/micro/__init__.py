@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 _NAMES = {
     "actions": ("Body", "Form", "Guard", "Header", "Query"),
     "aggregation": ("optional",),
-    "client.breaker": ("Breaker",),
+    "client.circuit_breaker": ("Breaker",),
     "codecs": ("JSON", "MSGPACK", "Codec"),
     "context": ("Caller", "Context", "current", "deadline"),
     "decorators": ("delete", "get", "patch", "post", "put", "stream"),

@@ -36,7 +36,7 @@ class Task:
 
 @cache
 def read_tasks() -> list[Task]:
-    text = Path(__file__).with_suffix(".yaml").read_text(encoding="utf-8")
+    text = Path(__file__).with_name("tasks.yaml").read_text(encoding="utf-8")
     for shorthand, pattern in _SHORTHANDS.items():
         text = text.replace(shorthand, pattern)
     return [Task(**each) for each in yaml.safe_load(text)]

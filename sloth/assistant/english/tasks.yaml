@@ -1,5 +1,5 @@
 # Everyday tasks with an application, and how to do them. The first task wins whose patterns all occur as whole words.
-# `topic` chooses the facts that follow the text. tasks.py defines the shorthands in capitals.
+# `topic` chooses the facts that follow the text. match_everyday_task.py defines the shorthands in capitals.
 - words: ["alerts?|alerting|alarms?|notif\\w+|slack|discord|pagerduty|(?:tell|warn|page|email|ping) (?:me|us) (?:if|when)|monitoring"]
   text: >-
     To get a message when something breaks, add `notify: {{url: {{env: NOTIFY_URL}}}}` to the spec, with the URL of a Slack or Discord webhook or
