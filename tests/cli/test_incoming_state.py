@@ -148,7 +148,7 @@ def test_every_field_that_may_act_on_this_computer_is_classified():
             is_free = any(re.search(node.get("pattern", ""), sample) for sample in samples)
             if is_free and not any(fnmatchcase(field, pattern) for pattern in known):
                 unclassified.add(field)
-    assert not unclassified, "add them to FIELDS of spec_effects.py, or to ELSEWHERE"
+    assert not unclassified, "add them to FIELDS of list_spec_local_actions.py, or to ELSEWHERE"
 
 
 @pytest.mark.parametrize(

@@ -189,7 +189,7 @@ def test_no_module_opens_the_state_by_the_option():
     assert [name for name, text in texts.items() if "options.state" in text and opens.search(text)] == []
     assert {name for name, text in texts.items() if " open_state_store(" in text} == {
         "state/backends.py",
-        "runtime/spec.py",
+        "runtime/load_spec_and_state.py",
         "runtime/state_move.py",
     }
 

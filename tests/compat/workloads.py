@@ -6,6 +6,8 @@
 import base64
 import json
 from contextlib import contextmanager
+from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -14,8 +16,6 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import Client
-from sloth.operations.micro.images import deliver_to_nodes
-from sloth.runtime import set_up_managed_cluster_access
 from sloth.testing.kube import FakeKube
 from tests.applications.kube.application import BUNDLED
 from tests.applications.kube.rollouts import RolloutRunner
@@ -39,6 +39,11 @@ def save_objects(server, file):
     """Write all objects of the server, including their field managers."""
     rows = [[key, item] for key, item in sorted(server.state.objects.items())]
     file.write_text("[\n" + ",\n".join(map(json.dumps, rows)) + "\n]\n")
+
+
+def _import_either(current, released):
+    """Import a module of sloth that was renamed after the release."""
+    return import_module(f"sloth.{current if find_spec(f'sloth.{current}') else released}")
 
 
 def _find_name(module, current, released):
@@ -88,11 +93,11 @@ def open_cloud(server, patch):
     service, names, load = Rented(), registry.names, registry._load
     patch.setattr(registry, "names", lambda kind: (*names(kind), *(["rented"] if kind == "distributions" else [])))
     patch.setattr(registry, "_load", lambda kind, name: service if name == "rented" else load(kind, name))
-    patch.setattr("sloth.runtime.report_missing_requirements._list_clouds", lambda _: [])
-    patch.setattr(
-        "sloth.runtime.kube_transport_for_phases.KubeTransport.open",
-        lambda *_, dry_run=False, **__: Session(server.connection, dry_run),
-    )
+    requirements = _import_either("runtime.report_missing_requirements", "runtime.missing_requirements")
+    transport = _import_either("runtime.kube_transport_for_phases", "runtime.api_transport")
+    managed = _import_either("runtime.set_up_managed_cluster_access", "runtime.managed")
+    patch.setattr(requirements, "_list_clouds", lambda _: [])
+    patch.setattr(transport.KubeTransport, "open", lambda *_, dry_run=False, **__: Session(server.connection, dry_run))
     patch.setenv("KUBECONFIG", str(Path("kubeconfig").absolute()))
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         patch.setenv(name, f"sample-{name}")
@@ -103,11 +108,7 @@ def open_cloud(server, patch):
             cloud.spec = loaded.spec
             return cloud
 
-        patch.setattr(
-            set_up_managed_cluster_access,
-            _find_name(set_up_managed_cluster_access, "build_managed_service", "engine_service"),
-            connect,
-        )
+        patch.setattr(managed, _find_name(managed, "build_managed_service", "engine_service"), connect)
         yield cloud
 
 
@@ -119,10 +120,10 @@ def enter_project(folder, server, patch):
         roles = [*(["pilot", "envoy"] if wanted.gateway else []), *(["nats"] if wanted.nats else [])]
         return images | {role: create_base(folder, role) for role in roles}
 
-    patch.setattr("sloth.operations.micro.deployment.read_project_for_deploy.build_images", build)
-    patch.setattr(
-        getattr(deliver_to_nodes, _find_name(deliver_to_nodes, "RegistryDelivery", "ToRegistry")), "deliver", lambda *_: 0
-    )
+    release = _import_either("operations.micro.deployment.read_project_for_deploy", "operations.micro.deployment.release")
+    delivery = _import_either("operations.micro.images.deliver_to_nodes", "operations.micro.images.delivery")
+    patch.setattr(release, "build_images", build)
+    patch.setattr(getattr(delivery, _find_name(delivery, "RegistryDelivery", "ToRegistry")), "deliver", lambda *_: 0)
     (folder / "kubeconfig").write_text(json.dumps(kubeconfig(server)))
     patch.setenv("KUBECONFIG", str(folder / "kubeconfig"))
     patch.chdir(folder / "shop")

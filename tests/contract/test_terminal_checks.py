@@ -14,17 +14,17 @@ TERMINAL_TEST = re.compile(
 # Before you add a module, read docs/decisions/0170-no-terminal-only-checks.md.
 ALLOWED = {
     "defines the test": (
-        "model/options.py",
-        "model/user.py",
-        "runtime/terminal_user.py",
+        "model/common_command_options.py",
+        "model/user_interaction.py",
+        "runtime/terminal_prompts_and_progress.py",
     ),
     "a script is refused": (
-        "operations/nodes/action_maintenance.py",
-        "runtime/backup_trust.py",
+        "operations/nodes/action_cordon_drain_reboot.py",
+        "runtime/refuse_forged_backups.py",
         "runtime/confirmation.py",
-        "runtime/missing_requirements.py",
-        "runtime/spec_conflicts.py",
-        "runtime/waivers.py",
+        "runtime/report_missing_requirements.py",
+        "runtime/refuse_wrong_spec.py",
+        "runtime/prompt_for_override_flags.py",
     ),
     "a script gets the default answer": (
         "cli/init.py",
@@ -33,12 +33,12 @@ ALLOWED = {
     "reads a secret, which a script passes in another way": (
         "cli/kube/verbs/create_config.py",
         "cli/ui_accounts.py",
-        "contracts/aws_roles.py",
+        "contracts/assume_aws_roles.py",
         "kube/credentials.py",
-        "operations/state/export_keys.py",
+        "operations/state/choose_export_encryption_key.py",
         "operations/support/command.py",
-        "runtime/logins.py",
-        "runtime/operator_keys.py",
+        "runtime/build_ssh_logins.py",
+        "runtime/find_backup_unlock_keys.py",
     ),
     "connects a session to the terminal": (
         "cli/app/one_off_job.py",
@@ -46,12 +46,12 @@ ALLOWED = {
         "cli/app/psql.py",
         "cli/ask_dialogue.py",
         "cli/kube/verbs/exec.py",
-        "ssh/interactive.py",
+        "ssh/interactive_shell.py",
     ),
     "formats output": (
-        "hints.py",
+        "add_options_to_hints.py",
         "operations/nodes/command_exec.py",
-        "runtime/run_command.py",
+        "runtime/execute_and_print_outcome.py",
         "terminal/github_actions.py",
         "terminal/hidden_input.py",
         "terminal/word_wrap.py",

@@ -16,7 +16,7 @@ from tests.mirrored import newest
 KILLER = """
 import os, signal, sys, threading
 from sloth.node_setup import state_copy
-from sloth.ssh import session as ssh
+from sloth.ssh import step_batch_session as ssh
 original, lock, wanted, count = ssh.SshSession.run, threading.Lock(), sys.argv.pop(1), [0]
 
 def run(self, steps):

@@ -21,6 +21,10 @@ from tests.runner.suites import ROOT
 LAYOUTS = {"47d5082": SHARED, "aeb5ac0c": OWN}
 # The released module imports the current code, in which these have other names.
 _RENAMED = {
+    "model.cluster": "model.cluster_run_snapshot",
+    "model.packet_filter": "model.detect_nftables_bypass",
+    "model.step": "model.node_step_types",
+    "mesh.layout": "mesh.interface_name_and_paths",
     "node_setup.marks": "node_setup.node_markers",
     "node_setup.text": "node_setup.file_templates",
     "node_setup.unit": "node_setup.systemd_unit",
@@ -34,6 +38,13 @@ def _file(commit: str, path: str) -> str:
     return done.stdout or pytest.skip(f"this copy of the project has no commit {commit}")
 
 
+def _run_module(commit: str, path: str, module: ModuleType) -> None:
+    source = _file(commit, path)
+    for released, current in _RENAMED.items():
+        source = source.replace(released, current)
+    exec(source, vars(module))
+
+
 def pod_network_steps(node: Node, cluster: Cluster, commit: str) -> list[Step]:
     """Build that version's steps for the pod network, with its scripts."""
 
@@ -41,10 +52,7 @@ def pod_network_steps(node: Node, cluster: Cluster, commit: str) -> list[Step]:
         return re.sub("@([A-Z_]+)@", lambda found: values[found[1]], _file(commit, f"sloth/node_setup/files/{name}"))
 
     old = ModuleType(f"network_{commit}")
-    source = _file(commit, "sloth/node_setup/network.py")
-    for released, current in _RENAMED.items():
-        source = source.replace(released, current)
-    exec(source, vars(old))
+    _run_module(commit, "sloth/node_setup/network.py", old)
     vars(old)["HOSTING"] = SimpleNamespace(text=render)
     return old.pod_network_steps(node, cluster)
 
@@ -52,7 +60,7 @@ def pod_network_steps(node: Node, cluster: Cluster, commit: str) -> list[Step]:
 def set_up(lab: Lab, commit: str) -> None:
     """Give the lab's nodes that version's script, unit and files, and its record their keys."""
     layout, old = LAYOUTS[commit], sys.modules.setdefault(f"wireguard_{commit}", ModuleType(f"wireguard_{commit}"))
-    exec(_file(commit, "sloth/mesh/render_wireguard_config.py"), vars(old))
+    _run_module(commit, "sloth/mesh/wireguard.py", old)
     record, keys = replace(lab.record, mesh_interface=layout.interface), {}
     for name, host in lab.members.items():
         make = f"umask 077; mkdir -p {layout.peers}; wg genkey | tee {layout.private_key} | wg pubkey | tee {layout.public_key}"

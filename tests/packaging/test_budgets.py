@@ -50,9 +50,9 @@ def test_a_flow_has_at_most_120_lines(flow):
 def test_no_provider_is_named_in_core_code(nodes):
     """Nothing cloud-specific outside providers/: core reaches plugins through the registry."""
     allowed = {ROOT / "sloth" / "config" / "schema_assembly.py"}
-    allowed.add(ROOT / "sloth" / "model" / "volume.py")  # `local` is a field of a PersistentVolume
-    allowed.add(ROOT / "sloth" / "micro" / "gateway" / "export.py")  # and of a rate limit
-    allowed.add(ROOT / "sloth" / "security" / "firewall.py")  # and a type of address in nftables
+    allowed.add(ROOT / "sloth" / "model" / "local_volume_types.py")  # `local` is a field of a PersistentVolume
+    allowed.add(ROOT / "sloth" / "micro" / "gateway" / "export_as_gateway_api.py")  # and of a rate limit
+    allowed.add(ROOT / "sloth" / "security" / "evaluate_nftables_rules.py")  # and a type of address in nftables
     allowed.add(ROOT / "sloth/applications/render_site_ingress.py")  # and a top-level domain
     allowed.add(ROOT / "sloth/operations/backup/drill/drill_spec.py")  # a drill is on this machine by definition
     allowed.add(ROOT / "sloth/backup/append_only_bucket_policy.py")  # `aws` is a part of every bucket's ARN, at any store

@@ -14,9 +14,9 @@ CODE = ("sloth/", "providers/", "distributions/", "addons/", "templates/", "tool
 DOWN, PLUGINS, APART = "imports go down only", "plugins use only the API", "operations do not use each other"
 CYCLES, METHODS = "no cycles", "the client is used through its methods"
 PLANTED = [  # file, line, contract that it breaks
-    ("providers/local/docker.py", "from sloth.engine import runner", PLUGINS),
-    ("distributions/kubeadm/text.py", "from sloth.ssh import session", PLUGINS),
-    ("sloth/phases/mesh/configure.py", "from sloth.ssh import session", DOWN),
+    ("providers/local/docker.py", "from sloth.engine import phase_runner", PLUGINS),
+    ("distributions/kubeadm/text.py", "from sloth.ssh import step_batch_session", PLUGINS),
+    ("sloth/phases/mesh/configure.py", "from sloth.ssh import step_batch_session", DOWN),
     ("sloth/cluster/up_phases.py", "from sloth.operations.backup import flow", DOWN),
     ("sloth/files/data_and_cache_directories.py", "from sloth.terminal import console", DOWN),
     ("sloth/model/node.py", "from sloth import registry", DOWN),

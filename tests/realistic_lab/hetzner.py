@@ -43,7 +43,7 @@ from tests.realistic_lab.network import Network, run
 # As in cloud_bed.py, but for the nodes' sloth too, and without imports that would count as its memory.
 _DRIVER = """
 import dataclasses, os, runpy, socket, sys
-from sloth.clouds import public_address
+from sloth.clouds import detect_own_public_ip
 from sloth.runtime import pulumi
 cgroup = sys.argv.pop(1)
 
@@ -65,7 +65,7 @@ def resolve_in_lab(host, *args, resolve=socket.getaddrinfo, **options):
 
 pulumi.cloud_machines = make_machines
 socket.getaddrinfo = resolve_in_lab
-public_address.ask = lambda services: os.environ["LAPTOP_ADDRESS"] + "/32"  # a node has no reason to ask
+detect_own_public_ip.ask = lambda services: os.environ["LAPTOP_ADDRESS"] + "/32"  # a node has no reason to ask
 runpy.run_module("sloth", run_name="__main__")
 """
 # The unit's own command, with the driver in place of the module.

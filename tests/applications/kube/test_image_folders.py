@@ -274,7 +274,7 @@ def test_drain_inspects_an_image_without_a_shell_from_the_last_release(app, busy
 def test_pod_of_the_last_release_stays_until_an_edit_and_its_files_stop_that_edit(app, storage, monkeypatch):
     forget_folders(app)
     is_written = {"/data": True}
-    for module in ("deploy_losses", "deploy"):
+    for module in ("predict_downtime_and_data_loss", "deploy"):
         monkeypatch.setattr(f"sloth.applications.{module}.find_unpersisted_volumes", lambda *_: is_written)
     assert up(app.world)["changed_addons"] == []
     app.write(memory="200Mi")

@@ -249,14 +249,14 @@ RELEASED_CODE = """
 import json, sys, time
 from pathlib import Path
 from sloth.backup import catalogue, pruning
-from sloth.backup.detect_vanished_backups import Inventory
+from sloth.backup.inventory import Inventory
 from sloth.backup.places import FolderPlace
 from sloth.backup.record import Keys, with_keys
 from sloth.cluster.claims.copies import Copies
 from sloth.errors import SlothError
-from sloth.model.saved_cluster_state import Record
+from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.model.local_volume_types import stand_in_for
+from sloth.model.volume import stand_in_for
 from sloth.operations.backup.action_prune import carry_out
 
 assert Path(catalogue.__file__).is_relative_to(Path.cwd())

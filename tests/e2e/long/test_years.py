@@ -49,9 +49,9 @@ runpy.run_module("sloth", run_name="__main__")' """
 WITH_EVICTION = """\
 kubelet = {key: value for key, value in profile.kubelet.items() if not key.startswith(("evictionHard", "imageGC"))}
 profile = dataclasses.replace(profile, kubelet=kubelet | {"evictionPressureTransitionPeriod": "10s"})
-from sloth.node_setup import node_settings
-hardened = node_settings.hardened_kubelet
-node_settings.hardened_kubelet = lambda cluster: hardened(cluster) | node_settings.choose_disk_limits(cluster.fact("work-h2"), {})
+from sloth.node_setup import labels_taints_kubelet_config as settings
+hardened = settings.hardened_kubelet
+settings.hardened_kubelet = lambda cluster: hardened(cluster) | settings.choose_disk_limits(cluster.fact("work-h2"), {})
 original = type"""
 
 

@@ -259,7 +259,7 @@ def test_all_callers_notice_that_the_dns_is_gone(shop, client):
 
 
 def test_every_up_fails_while_the_cloud_refuses_the_load_balancer(shop, client, monkeypatch):
-    for module in ("up_action", "ingress_balancer"):  # the addon itself would download its definitions
+    for module in ("create_or_update_cluster", "await_ingress_balancer"):  # the addon itself would download its definitions
         monkeypatch.setattr(f"sloth.cluster.{module}.list_ingress_with_balancer", lambda _: [AddonSpec(name="traefik")])
     monkeypatch.setattr("sloth.cluster.await_ingress_balancer._TIMEOUT_AT_CLOUD", 0)
     meta = {"name": "traefik", "namespace": "kube-system"}

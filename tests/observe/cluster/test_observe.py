@@ -17,7 +17,10 @@ from tests.observe.collector import collecting
 NODES = ("control-1", "work-1")
 FILE = "/run/node-metrics/sloth.prom"
 # The images of `monitoring` take a quarter of an hour to build, so a default addon stands in for it.
-WITH_REPORTS = "from sloth.health import node_metrics; node_metrics.ADDON = 'local-path'; from sloth.cli.main import run; run()"
+WITH_REPORTS = (
+    "from sloth.health import install_node_metrics_timer; install_node_metrics_timer.ADDON = 'local-path';"
+    "from sloth.cli.main import run; run()"
+)
 
 
 @pytest.fixture(scope="module")

@@ -63,7 +63,7 @@ def test_nobody_else_makes_private_folders() -> None:
     root = Path(__file__).parents[3]
     texts = [path for name in ("sloth", "providers", "distributions", "addons") for path in (root / name).rglob("*.py")]
     assert len(texts) > 400
-    assert [path.name for path in texts if re.search(r"mkdir\(.*0o700", path.read_text())] == ["folders.py"]
+    assert [path.name for path in texts if re.search(r"mkdir\(.*0o700", path.read_text())] == ["directory_helpers.py"]
 
 
 def test_missing_and_unreadable_are_two_answers(tmp_path: Path) -> None:

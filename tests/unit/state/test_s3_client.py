@@ -113,8 +113,8 @@ def test_an_upload_goes_where_obstore_reads(aws, monkeypatch):
 
 def test_reading_the_state_does_not_load_boto3(aws):
     code = (
-        "import sys; from sloth.object_store import store, url;"
-        f"store.connect(url.parse_url('s3://{BUCKET}?endpoint={aws.url}')).get('absent');"
+        "import sys; from sloth.object_store import compare_and_swap_store, parse_state_url;"
+        f"compare_and_swap_store.connect(parse_state_url.parse_url('s3://{BUCKET}?endpoint={aws.url}')).get('absent');"
         "assert not {'botocore', 'httpx2'} & sys.modules.keys()"
     )
     subprocess.run([sys.executable, "-c", code], check=True)
