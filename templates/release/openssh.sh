@@ -10,7 +10,7 @@ account_home=$(printf '%s\n' "$account" | cut -d: -f6)
 home=${HOME:-${account_home:-/home/sloth}}
 [ "$home" != "$account_home" ] || exec "$program" "$@"
 
-# The name is the default for logins, so it is the same as that of `local_user` in sloth/contracts/ssh_config.py.
+# The name is the default for logins, so it is the same as that of `local_user` in sloth/contracts/read_user_ssh_config.py.
 name=${account%%:*}
 entry="${name:-${LOGNAME:-${USER:-root}}}:x:$uid:$(id -g)::$home:/bin/sh"
 # The file must outlive this script. Equal entries share a file, so that files do not accumulate.

@@ -30,6 +30,7 @@ COMPUTED = {
     "failure.code": ("log-errors", "requests-failing"),
     "code": ("not-read",),
 }
+_PASS_CODE_ON = ("finding_constructors.py", "site_and_deploy_checks.py")
 
 
 def list_codes():
@@ -48,7 +49,7 @@ def read_codes(value, path):
         return [*read_codes(value.body, path), *read_codes(value.orelse, path)]
     text = ast.unparse(value)
     assert text in COMPUTED, f"{path.name}:{value.lineno}: write the code as a literal"
-    assert text != "code" or path.name in ("finding.py", "rules.py"), f"{path.name}:{value.lineno}: write the code as a literal"
+    assert text != "code" or path.name in _PASS_CODE_ON, f"{path.name}:{value.lineno}: write the code as a literal"
     return COMPUTED[text]
 
 

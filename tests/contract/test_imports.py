@@ -64,8 +64,10 @@ def test_a_planted_violation_is_seen():
 
 # Commands and their views. Everything else must work in a server.
 MAY_USE_STREAMS = re.compile(
-    r"sloth/(cli/|terminal/|demo/__main__|runtime/(command|terminal_user|error_report|run_command)\.py)"
-    r"|sloth/((operations|cluster)/.*(command\w*|table)|operations/backup/snapshot/yaml_output)\.py"
+    r"sloth/(cli/|terminal/|demo/__main__)"
+    r"|sloth/runtime/(cli_command|terminal_prompts_and_progress|show_errors|execute_and_print_outcome)\.py"
+    r"|sloth/((operations|cluster)/.*(command\w*|table|/print_\w+)|operations/backup/snapshot/yaml_output)\.py"
+    r"|sloth/cluster/up_and_plan_requirements\.py"
     r"|sloth/micro/(await_job|describe|kept_events|serve|serve_together)\.py"  # programs of their own
 )
 STREAM_NAMES = re.compile(r"print|input|getpass\.getpass|sys\.(__)?std(in|out|err)(__)?")

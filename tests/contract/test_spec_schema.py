@@ -161,7 +161,9 @@ def test_every_plugin_field_is_documented_and_consumed(provider: str, where: str
     readers = [ROOT / "providers" / provider]
     if isinstance(registry.provider(provider), Cloud):  # what all clouds have in common is read for all of them
         readers += [ROOT / "sloth" / "contracts"]
-    text = "".join(path.read_text() for folder in readers for path in folder.rglob("*.py") if path.stem != "cloud_fields")
+    text = "".join(
+        path.read_text() for folder in readers for path in folder.rglob("*.py") if path.stem != "shared_cloud_json_schema"
+    )
     text += (ROOT / "sloth" / "model" / "disk_sizes.py").read_text() if where.endswith("[].disk") else ""
     text += (ROOT / "sloth" / "model" / "persistent_public_ip_tags.py").read_text() if where.endswith("[].keepAddresses") else ""
     assert len(re.findall(rf'["\']{name}["\']', text)) >= 1, f"{where} is declared, but no code of the plugin reads it"

@@ -24,7 +24,10 @@ from tests.runner.homes import new_home
 from tests.runner.prerequisites import succeeds
 
 ROOT = Path(__file__).resolve().parents[2]
-STOP = "from sloth.operations.doctor.checks import stop_engine; from sloth.files.data_and_cache_directories import data_dir; stop_engine(data_dir())"
+STOP = (
+    "from sloth.operations.doctor.checks import stop_engine;"
+    "from sloth.files.data_and_cache_directories import data_dir; stop_engine(data_dir())"
+)
 
 
 def first_block(readme: str) -> list[str]:

@@ -228,9 +228,11 @@ SUITES = (
            workers=2, measured=True, builds=1,
            covers="sloth/kube sloth/addon_manager sloth/applications sloth/operations/tenants"),
     on_api("managed/flows", "gate", 1, ("tests/managed/flows",), measured=True,
-           covers="sloth/managed sloth/cluster/managed_cluster_up_workflow.py sloth/runtime/set_up_managed_cluster_access.py sloth/runtime/state_sync/managed_cluster_guard.py "
+           covers="sloth/managed sloth/cluster/managed_cluster_up_workflow.py sloth/runtime/set_up_managed_cluster_access.py "
+                  "sloth/runtime/state_sync/managed_cluster_guard.py "
                   "sloth/operations/upgrade/managed_cluster_steps.py sloth/operations/upgrade/managed_actions.py "
-                  "sloth/operations/nodes/phase_cordon_managed.py sloth/health/managed_cluster_checks.py sloth/cluster/delete_cloud_disk_snapshots.py "
+                  "sloth/operations/nodes/phase_cordon_managed.py sloth/health/managed_cluster_checks.py "
+                  "sloth/cluster/delete_cloud_disk_snapshots.py "
                   "sloth/addon_manager/volume_snapshot_settings.py sloth/addon_manager/snapshot_job.py addons/volume-snapshots"),
     on_api("search/secrets", "gate", 1, ("tests/search/secrets",), covers="sloth/model/redaction sloth/operations/support"),
     on_api("search/together", "gate", 3, ("tests/search/together",), options=only("random_sequences"),
@@ -243,13 +245,15 @@ SUITES = (
           covers="sloth/assistant sloth/gitops sloth/operations/reconcile sloth/runtime/git_manifest_diff.py "
                  "sloth/runtime/locate_spec_in_git.py"),
     on_api("scan/rules", "gate", 1, ("tests/security",), without=(*SCAN_ON_NODES, *SCAN_UNITS), measured=True,
-           covers="sloth/security sloth/operations/scan sloth/cli/security_scan_command.py sloth/cli/run_and_print_security_scan.py"),
+           covers="sloth/security sloth/operations/scan sloth/cli/security_scan_command.py "
+                  "sloth/cli/run_and_print_security_scan.py"),
     toy("volume-guards", "gate", 2, VOLUME_GUARDS, options=BY_TEST, workers=2, measured=True),
     on_api("one-verdict", "gate", 1, ONE_VERDICT,
            covers="sloth/health/applications sloth/health/addons.py sloth/web/overview sloth/web/routes/applications.py "
                   "sloth/assistant/diagnosis/merge_application_verdicts.py"),
     Suite("sites", "gate", 1, ("tests/applications/sites",), measured=True, builds=1,
-          covers="sloth/health/applications sloth/health/request_failure_rate.py sloth/cluster/change/check_public_site_access.py "
+          covers="sloth/health/applications sloth/health/request_failure_rate.py "
+                 "sloth/cluster/change/check_public_site_access.py "
                  "sloth/node_setup/files/history.sh"),
     Suite("disks", "gate", 1, ("tests/disks",),
           covers="sloth/backup/aside.sh sloth/node_setup/wait_for_data_disks.py sloth/node_setup/files/disks.sh "
@@ -261,9 +265,11 @@ SUITES = (
                                     "offboard server_move"),
         workers=2, measured=True),
     Suite("dns-guards", "gate", 1, ("tests/dns",), options=only(DNS_GUARDS), builds=1, covers="sloth/dns"),
-    Suite("proxy-login", "gate", 1, modules("standins", "proxy_login"), builds=1, covers="sloth/k3s_family/containerd_http_proxy.py"),
+    Suite("proxy-login", "gate", 1, modules("standins", "proxy_login"), builds=1,
+          covers="sloth/k3s_family/containerd_http_proxy.py"),
     on_nodes("e2e/guards", "gate", 4, ("tests/e2e/two_nodes",), options=only(CLUSTER_GUARDS),
-             covers="sloth/node_setup/hardening.py sloth/phases/volumes/guard.py sloth/phases/kubernetes/encrypt_secrets_at_rest.py"),
+             covers="sloth/node_setup/hardening.py sloth/phases/volumes/guard.py "
+                    "sloth/phases/kubernetes/encrypt_secrets_at_rest.py"),
     on_nodes("e2e/bucket-backup", "gate", 3, modules("e2e", "bucket_backup"), builds=1,
              covers="sloth/backup sloth/operations/backup"),
     Suite("clouds/guards", "gate", 3, CLOUD_GUARDS, needs=CLOUD, workers=2, in_memory=True, measured=True,
@@ -320,18 +326,21 @@ SUITES = (
     Suite("micro/orders", "long", 6, ("tests/micro/orders",), needs=("docker",), builds=1, covers="sloth/micro/outbox.py"),
     on_nodes("micro/cluster", "long", 7, ("tests/micro/cluster/test_tutorial.py",), builds=2, covers="sloth/operations/micro"),
     on_nodes("micro/move", "long", 7, ("tests/micro/cluster/test_move.py",), builds=2, covers="sloth/micro/mover"),
-    on_nodes("micro/peers", "long", 4, ("tests/micro/cluster/test_peers.py",), builds=2, covers="sloth/micro/verify_gateway_address.py"),
+    on_nodes("micro/peers", "long", 4, ("tests/micro/cluster/test_peers.py",), builds=2,
+             covers="sloth/micro/verify_gateway_address.py"),
     on_nodes("micro/app", "long", 7, ("tests/micro/cluster/test_app.py",), builds=2, covers="templates/micro"),
     Suite("assistant/real", "long", 2, ("tests/assistant/real",), without=ASSISTANT_GUARDS,
           needs=("docker",), workers=2, builds=1, covers="sloth/analytics sloth/git sloth/gitops sloth/operations/reconcile"),
     on_api("maintenance-windows/drains", "long", 1, modules("maintenance_windows", "drains"),
            covers="sloth/phases/nodes/temporary_drain.py sloth/analytics/drain_planner.py"),
     on_api("maintenance-windows/faults", "long", 15, modules("maintenance_windows", "faults"), options=BY_TEST, workers=2,
-           covers="sloth/operations/maintenance/schedule_window_jobs.py sloth/operations/maintenance/phase_repeat_health_check.py "
+           covers="sloth/operations/maintenance/schedule_window_jobs.py "
+                  "sloth/operations/maintenance/phase_repeat_health_check.py "
                   "sloth/phases/nodes/uncordon.py sloth/phases/nodes/rolling"),
     toy("maintenance-windows/year", "long", 6, modules("maintenance_windows", "year"), options=BY_TEST, workers=2),
     on_api("request-path", "long", 8, ("tests/request_path",), builds=1,
-           covers="addons/traefik templates/cloud/forward.sh sloth/phases/hosts/update_nat_rule.py sloth/addon_manager/locate_ingress_controller.py"),
+           covers="addons/traefik templates/cloud/forward.sh sloth/phases/hosts/update_nat_rule.py "
+                  "sloth/addon_manager/locate_ingress_controller.py"),
     Suite("mesh/chaos", "long", 2, modules("mesh", "chaos"), covers="templates/mesh"),
     Suite("mesh/resets", "long", 4, modules("mesh", "resets"), covers="templates/mesh/reset-connections"),
     Suite("mesh/homes", "long", 3, modules("mesh", "homes"), covers="sloth/mesh/routes.py sloth/ssh/relay_through_nodes.py"),
@@ -365,7 +374,8 @@ SUITES = (
                  "sloth/cluster/change/control_plane_move.py"),
     Suite("clouds/runs", "long", 5, ("tests/clouds/runs",),
           without=(*modules("clouds/runs", "kills large"), *CLOUD_GUARDS), needs=CLOUD, workers=2, in_memory=True,
-          covers="sloth/clouds sloth/object_store sloth/phases/machines/check_deletion_protection.py sloth/cluster/list_plan_cloud_accounts.py "
+          covers="sloth/clouds sloth/object_store sloth/phases/machines/check_deletion_protection.py "
+                 "sloth/cluster/list_plan_cloud_accounts.py "
                  "sloth/pulumi/persistent_public_ips.py"),
     # Outside the namespace, to reach its containers. The test keeps the provider in one.
     on_nodes("providers/cluster", "long", 3, modules("providers", "cluster"),
@@ -387,7 +397,8 @@ SUITES = (
     on_nodes("accept-site", "long", 8, modules("accept", "local"), options=only("the_site"), builds=10,
              covers="tools/accept/site.py"),
     on_nodes("installs", "long", 16, ("tests/integrations/installs",), builds=2, covers="tools/release Dockerfile"),
-    Suite("other-clients", "long", 1, OTHER_CLIENTS, needs=("docker",), builds=1, covers="sloth/kube/selectors_patches_and_pages.py"),
+    Suite("other-clients", "long", 1, OTHER_CLIENTS, needs=("docker",), builds=1,
+          covers="sloth/kube/selectors_patches_and_pages.py"),
     Suite("assistant/model", "long", 1, ("tests/assistant/small_model",), builds=4, covers="sloth/assistant/model"),
     on_nodes("assistant/cluster", "long", 10, ("tests/assistant/cluster",), without=MACHINE_FAULTS, builds=1,
              covers="sloth/assistant"),
@@ -427,7 +438,8 @@ SUITES = (
     long("app_credential", 10, builds=10, covers="sloth/applications sloth/cli/app"),
     long("app_isolation", 25, builds=10, covers="sloth/applications addons/app addons/postgres"),
     long("site_health", 7, builds=10,
-         covers="sloth/health/applications sloth/runtime/observe_applications.py sloth/cluster/change/check_websites_after_up.py"),
+         covers="sloth/health/applications sloth/runtime/observe_applications.py "
+                "sloth/cluster/change/check_websites_after_up.py"),
     long("window", 7, builds=10, covers="sloth/node_setup/os_updates.py sloth/phases/nodes/reboot.py"),
     long("autoscaler", 2, covers="sloth/operations/autoscaler"),
     long("autoscaling", 20, builds=1, needs=("docker", "pulumi"),
@@ -436,7 +448,8 @@ SUITES = (
     long("backup_key", 5, covers="sloth/phases/backup/key.py sloth/backup/key_rotation.py"),
     long("chaos", 33, builds=8, covers="sloth/etcd sloth/operations/recover"),
     long("company_network", 4,
-         covers="sloth/node_setup/proxy_and_certificates.py sloth/node_setup/registry_mirrors_and_logins.py sloth/node_setup/api_server_auth_config.py"),
+         covers="sloth/node_setup/proxy_and_certificates.py sloth/node_setup/registry_mirrors_and_logins.py "
+                "sloth/node_setup/api_server_auth_config.py"),
     long("conformance", 40, builds=5, covers="sloth/operations/conformance"),
     long("daily_use", 3, covers="sloth/operations/images sloth/operations/power providers/local templates/local"),
     long("drill", 8, covers="sloth/operations/backup/drill"),
@@ -448,23 +461,29 @@ SUITES = (
     long("control_plane_swap", 9, covers="sloth/phases/kubernetes/create_or_join_control_plane.py"),
     long("links", 10, covers="sloth/mesh/linked_cluster_addressing.py sloth/phases/cluster_links.py"),
     long("mounted_claims", 20, builds=6,
-         covers="sloth/cluster/volume_restore/restore_pvcs_through_pod.py sloth/cluster/volume_restore/mount_pvcs_and_stop_workloads.py"),
+         covers="sloth/cluster/volume_restore/restore_pvcs_through_pod.py "
+                "sloth/cluster/volume_restore/mount_pvcs_and_stop_workloads.py"),
     long("moving_in", 2, covers="sloth/operations/importing"),
     long("newcomer", 5, builds=10, covers="docs/install.md docs/guide/publish.md sloth/runtime/fetch_node_artifacts.py"),
     long("own_pod_network", 5, covers="sloth/phases/kubernetes/pod_network.py"),
     long("pipeline", 10, covers="templates/ci docs/guide/ci.md sloth/engine/outdated_plan.py"),
     long("playbooks", 28, covers="sloth/operations/recover"),
-    long("emergencies", 10, covers="sloth/operations/backup/prepare_lost_cluster_restore.py sloth/cluster/takeover sloth/operations/state"),
+    long("emergencies", 10,
+         covers="sloth/operations/backup/prepare_lost_cluster_restore.py sloth/cluster/takeover sloth/operations/state"),
     long("large_volume", 15, builds=2, covers="sloth/backup sloth/operations/backup"),
     long("lost_minute", 20, builds=2, covers="sloth/backup/wal sloth/backup/copy_postgres.sh addons/postgres"),
-    long("emergency_restores", 25, builds=2, covers="sloth/backup/wal sloth/cluster/volume_restore/finish_database_restores.py addons/postgres"),
-    long("default_backups", 15, builds=8, covers="sloth/backup sloth/operations/backup sloth/cluster/takeover/fetch_backup_keys.py"),
+    long("emergency_restores", 25, builds=2,
+         covers="sloth/backup/wal sloth/cluster/volume_restore/finish_database_restores.py addons/postgres"),
+    long("default_backups", 15, builds=8,
+         covers="sloth/backup sloth/operations/backup sloth/cluster/takeover/fetch_backup_keys.py"),
     long("unattended", 30, builds=2, covers="sloth/operations/maintenance sloth/runtime/maintenance"),
     long("real_hosts", 12, builds=9,
-         covers="sloth/node_setup/install_pod_dns_relay.py sloth/phases/kubernetes/reregister_deleted_nodes.py sloth/phases/host_requirements.py"),
+         covers="sloth/node_setup/install_pod_dns_relay.py sloth/phases/kubernetes/reregister_deleted_nodes.py "
+                "sloth/phases/host_requirements.py"),
     long("team", 25, builds=1, covers="sloth/runtime/state_sync sloth/cluster/takeover sloth/cli/offboard"),
     long("hand_over", 8, builds=1, covers="sloth/phases/volumes/migration"),
-    long("server_move", 12, builds=2, covers="sloth/phases/nodes/control_plane_move_checks.py sloth/phases/nodes/keep_until_replaced.py"),
+    long("server_move", 12, builds=2,
+         covers="sloth/phases/nodes/control_plane_move_checks.py sloth/phases/nodes/keep_until_replaced.py"),
     long("released_backup", 20, builds=9, covers="sloth/state sloth/backup sloth/operations/upgrade"),
     long("released_pipeline", 20, builds=18, covers="sloth/applications sloth/backup/wal sloth/runtime/maintenance"),
     long("released_site", 15, builds=18, covers="sloth/applications sloth/runtime/maintenance"),
@@ -474,7 +493,8 @@ SUITES = (
     long("rotation", 29, covers="sloth/certificates sloth/operations/certificates"),
     long("service_accounts", 15, covers="sloth/certificates/service_account_key_type.py"),
     long("sealed_token_keys", 20, builds=8, covers="sloth/k3s_family/rotate_service_account_keys.py"),
-    long("settings", 13, covers="sloth/phases/kubernetes/apply_control_plane_settings.py sloth/operations/certificates/phase_rotate_ca.py"),
+    long("settings", 13,
+         covers="sloth/phases/kubernetes/apply_control_plane_settings.py sloth/operations/certificates/phase_rotate_ca.py"),
     long("unreachable_node", 5, covers="sloth/phases/unreachable.py sloth/phases/nodes/apply_missed_changes.py"),
     long("returning_nodes", 8, covers="sloth/operations/backup/restore_skip_unreachable_nodes.py"),
     toy("long/maintain", "long", 1, modules("degraded_cluster", "maintain")),
@@ -485,10 +505,12 @@ SUITES = (
     long("swap", 4, covers="sloth/phases/nodes/keep_until_replaced.py sloth/phases/nodes/await_replacements.py"),
     long("tailscale", 22, builds=8, covers="sloth/mesh/tailscale"),
     long("node_downloads", 6, covers="sloth/artifacts/node_download"),
-    long("garage", 15, covers="addons/garage sloth/applications/garage_bucket.py sloth/cluster/volume_restore/restore_pvcs_phase.py"),
+    long("garage", 15,
+         covers="addons/garage sloth/applications/garage_bucket.py sloth/cluster/volume_restore/restore_pvcs_phase.py"),
     long("invited_host", 4, covers="sloth/phases/admit_invited_hosts.py"),
     long("lost_database_host", 15, builds=7, covers="sloth/operations/recover sloth/model/volume_data_location.py"),
-    long("three_servers", 60, builds=7, covers="addons/cloudnative-pg addons/postgres sloth/applications/switch_database_replication.py"),
+    long("three_servers", 60, builds=7,
+         covers="addons/cloudnative-pg addons/postgres sloth/applications/switch_database_replication.py"),
     long("own_ssh", 6, builds=1, covers="providers/ssh"),
     long("update", 5, covers="sloth/operations/nodes/update"),
     long("upgrade", 21, builds=8, covers="sloth/operations/upgrade sloth/phases/nodes/rolling"),
@@ -529,7 +551,8 @@ SUITES = (
           needs=(*CLOUD, "azure-provider", "gcp-provider"), workers=2, builds=1,
           covers="providers/gcp/__init__.py providers/azure/__init__.py"),
     short("clouds", 3, (*modules("clouds/adapter", "ownership"), *modules("clouds/nodes", "prices")),
-          "pools_volume_stays is_priced", needs=CLOUD, workers=2, in_memory=True, covers="sloth/clouds/bill_items_and_substitute_size.py"),
+          "pools_volume_stays is_priced", needs=CLOUD, workers=2, in_memory=True,
+          covers="sloth/clouds/bill_items_and_substitute_size.py"),
     short("supervisors", 5, modules("e2e/long", "supervisors"), "worker_has_joined", builds=8,
           covers="sloth/k3s_family/join_load_balancer.py sloth/k3s_family/containerd_http_proxy.py"),
     short("adoption", 1, modules("kube/addons", "adoption"), "adopted_as_it_runs", in_memory=True, builds=1,

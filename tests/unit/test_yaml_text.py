@@ -91,4 +91,4 @@ def test_ordinary_texts_are_plain_and_several_lines_stay_lines():
 def test_there_is_one_yaml_writer():
     code = [path for folder in ("sloth", "providers", "distributions", "addons") for path in (ROOT / folder).rglob("*.py")]
     dumps = re.compile(r"yaml\.(?:safe_)?(?:dump|serialize|emit)")
-    assert [path.name for path in code if dumps.search(path.read_text("utf-8"))] == ["yaml_writer.py"]
+    assert [path.name for path in code if dumps.search(path.read_text("utf-8"))] == ["go_safe_yaml_writer.py"]
