@@ -21,7 +21,6 @@ from tests.mirrored import newest
 DRIVER = """
 import dataclasses, sys
 from sloth import registry
-from sloth.model.node_binary_and_image_types import Delivery
 plugin = registry.provider("ssh")
 local = sys.modules[type(registry.provider("local")).__module__ + ".profile"]
 profile = dataclasses.replace(local.profile(sys.argv.pop(1), baked=False), quick_start=False)
