@@ -63,7 +63,7 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
 def _is_starting(seen: list[str], text: str) -> bool:
     """Return whether to wait for an earlier attempt.
 
-    An attempt with another spec is not awaited, because the user may have corrected the cause of its failure.
+    An attempt with another spec is awaited only if its API server is slow. Otherwise the user may have corrected its failure.
     """
     same = f"attempt {_hash_config(text)}" in seen
     return "started" in seen and (same or "slow" in seen)

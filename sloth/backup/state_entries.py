@@ -161,8 +161,8 @@ def with_merged_keys(record: Record, others: Iterable[Keys]) -> Record:
 def record_after_delete(record: Record) -> Record | None:
     """Return the state to keep after a cluster is deleted: the backup keys, and the spec, which has the backup location.
 
-    Return None if the cluster never had a backup, or if only other computers can decrypt the backups. A new cluster must not
-    encrypt for keys that only other computers hold.
+    Return None if no backup or key outlives the cluster, or if only other computers can decrypt the backups. A new cluster must
+    not encrypt for keys that only other computers hold.
     """
     if not any(keys.key for keys in get_keyring(record)):
         return None

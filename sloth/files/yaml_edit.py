@@ -188,6 +188,8 @@ class YamlEditor:
             return f"{self.text[:start].rstrip(' ')}{self.text[end:line]}\n{self._format_block(above, value)}{self.text[line:]}"
         ended = "\n" * self.text[start:end].endswith("\n")  # a block of lines ends with the end of the last one
         words = self._format_flow([value]) if above.flow else format_yaml_line(value)
+        is_list_below = old.kind == "list" and not old.flow and not self.text[:start].rpartition("\n")[2].strip()
+        words = f"  {words}" if is_list_below and above.kind == "map" else words  # only dashes may stand in the key's column
         return f"{self.text[:start]}{' ' * (start == end)}{words}{ended}{self.text[end:]}"
 
     def _render_with_addition(self, above: _Node, step: str | int, value: Any) -> str:

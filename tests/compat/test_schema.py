@@ -24,7 +24,7 @@ on_0_5 = pytest.mark.parametrize("release", [RELEASE_0_5], ids=["f8e909c1"])
 # Runs a command line on the release's own simulated machines, so that no command can reach the network.
 ON_TOYS = """
 import os, pathlib, sys, pytest
-from tests.unit.commands import restore_flow
+from tests.unit.app import restore_flow
 world_in = getattr(restore_flow, "world_in", None) or restore_flow._world
 world_in(pathlib.Path.cwd(), lambda _: None, pytest.MonkeyPatch())
 os.environ["SLOTH_DATA_DIR"] = sys.argv.pop(1)

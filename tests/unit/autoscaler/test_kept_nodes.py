@@ -50,7 +50,7 @@ def test_flags_spare_daemon_sets_and_the_stand_in_knows_them():
     (deployment,) = [each for each in list_objects(cluster(1, 1).spec, "") if each["kind"] == "Deployment"]
     arguments = deployment["spec"]["template"]["spec"]["containers"][0]["args"]
     assert "--daemonset-eviction-for-occupied-nodes=false" in arguments
-    source = (Path(__file__).parents[2] / "ordinary/cluster_autoscaler/main.go").read_text()
+    source = (Path(__file__).parents[2] / "realistic_lab/cluster_autoscaler/main.go").read_text()
     assert {word[2:].partition("=")[0] for word in arguments} <= set(re.findall(r'"([a-z-]+)"', source))
 
 

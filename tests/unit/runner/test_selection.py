@@ -143,8 +143,8 @@ def test_changes_count_whether_committed_or_not_but_not_those_of_main(branch):
     git(branch, "mv", "sloth/etcd/moved.py", "sloth/moved.py")
     commit(branch)
     write(branch, "sloth/ssh/edited.py")
-    write(branch, "sloth/dns/new ü.py")
-    changed = ["sloth/etcd/moved.py", "sloth/moved.py", "sloth/dns/new ü.py", "sloth/ssh/edited.py"]
+    write(branch, "sloth/net/new ü.py")
+    changed = ["sloth/etcd/moved.py", "sloth/moved.py", "sloth/net/new ü.py", "sloth/ssh/edited.py"]
     assert list_changed_files(branch, "main") == changed
 
 

@@ -26,8 +26,8 @@ subnets = st.builds(
 
 @given(st.from_regex(r"[a-z]([a-z0-9-]{0,10}[a-z0-9])?", fullmatch=True), st.lists(subnets, max_size=5))
 def test_candidates_overlap_nothing_and_follow_from_the_name(name: str, taken: list[IPv4Network]) -> None:
-    found = list(islice(network.list_service_gateways(name, taken), 3))
-    assert found == list(islice(network.list_service_gateways(name, taken), 3))
+    found = list(islice(network.candidates(name, taken), 3))
+    assert found == list(islice(network.candidates(name, taken), 3))
     assert all(not one.overlaps(other) for one in found for other in taken)
     assert all(one.subnet_of(POOL) for one in found) and len(set(found)) == len(found)
 
@@ -63,7 +63,7 @@ def test_a_machine_without_ip_command_has_no_known_routes(tmp_path: Path, monkey
 
 def test_a_subnet_taken_meanwhile_means_the_next_one(baked: Engine, delivery: Delivery) -> None:
     cluster = Cluster(delivery)
-    first, second = islice(network.list_service_gateways("demo", network.host_routes()), 2)
+    first, second = islice(network.candidates("demo", network.host_routes()), 2)
     baked.set(foreign=[str(first)])
     cluster.up("work-1")
     assert baked.state["networks"][0]["subnet"] == str(second)
