@@ -27,14 +27,20 @@ def fake():
         yield server
 
 
+_running = []
+
+
 @pytest.fixture(scope="session")
 def real_server(tmp_path_factory):
     """The real one, started for the first test that wants it."""
     if not (find_newest("kube-apiserver") and find_newest("etcd")):
         missing("the mirror has no kube-apiserver and etcd: sloth mirror create")
-    server = RealKube(tmp_path_factory.mktemp("kube"))
-    yield server
-    server.stop()
+    if _running:  # pytest sets the fixture up again for each conftest.py that imports it
+        yield _running[0]
+        return
+    _running.append(RealKube(tmp_path_factory.mktemp("kube")))
+    yield _running[0]
+    _running.pop().stop()
 
 
 @pytest.fixture(scope="session")

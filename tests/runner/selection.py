@@ -112,11 +112,16 @@ def _rank(test: ToyFile, file: str) -> tuple[int, ...]:
         test.path != file,
         -len(file if subject and file in test.imports else subject),
         basename(test.path) != f"test_{basename(file)}",
+        not _split_name(test.path) <= {"test", *_split_name(file)},
         test.needs_server,
         get_args(Kind).index(test.suite.kind),
         test.covers.index(subject) if subject else 0,
         len(test.text),
     )
+
+
+def _split_name(path: str) -> set[str]:
+    return set(basename(path).removesuffix(".py").split("_"))
 
 
 def _find_subject(covers: Iterable[str], file: str) -> str:
