@@ -16,7 +16,7 @@ def list_declared():
     found = [COMPARE]
     for path in sorted(ROOT.glob("sloth/**/*.py")):
         text = path.read_text()
-        if "command_needs" not in f"{path.name} {text}":
+        if "command_preconditions" not in f"{path.name} {text}":
             continue
         names = vars(import_module(".".join(path.relative_to(ROOT).with_suffix("").parts)))
         for call in ast.walk(ast.parse(text)):
