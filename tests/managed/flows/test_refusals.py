@@ -132,8 +132,9 @@ def test_init_offers_the_service_among_the_providers(project, monkeypatch, capsy
 
 
 def test_no_shared_phase_asks_whether_the_cluster_is_managed():
-    texts = {path.name: path.read_text() for path in Path(phases.__file__).parent.glob("*.py")}
-    del texts["crossplane_removal_guard.py"]  # "Managed Resources" is Crossplane's own term
+    folder = Path(phases.__file__).parent
+    texts = {str(path.relative_to(folder)): path.read_text() for path in (*folder.glob("*.py"), *folder.glob("*/*.py"))}
+    del texts["addons/crossplane_removal_guard.py"]  # "Managed Resources" is Crossplane's own term
     assert [name for name, text in texts.items() if "PhaseRun" in text and re.search(r"\.(is_)?managed|\bManaged\b", text)] == []
 
 
