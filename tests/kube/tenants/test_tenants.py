@@ -202,7 +202,8 @@ def test_amount_with_the_wrong_unit_is_refused(flags, hint):
     assert refused.value.code == "config/amount" and hint in refused.value.hint
 
 
-def test_ingress_admits_the_pods_of_the_addon(shop, client):
+def test_ingress_admits_the_pods_of_the_addon(shop, client, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)  # `show_addon` would read a spec in the working directory
     objects = show_addon(Options(), "traefik", manifests=True).data["objects"]
     [proxy] = [each for each in objects if each["kind"] == "DaemonSet"]
     outcome = create_tenant(Options(), shop, None, {"ingress": True, "allowFrom": ["traefik", "default"]}, yes=True)
